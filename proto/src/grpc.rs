@@ -29,10 +29,10 @@ pub struct Frame {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The first byte of a message is neither 0 nor 1.
-    #[error("a message begins with {0:#04x} instead of 0 or 1: not gRPC")]
+    #[error("invalid gRPC message: the first byte is {0:#04x}, expected 0 or 1")]
     Flag(u8),
     /// The message is longer than the decoder allows.
-    #[error("a message of {length} bytes is longer than the {limit} allowed")]
+    #[error("a message of {length} bytes exceeds the limit of {limit}")]
     TooLong {
         /// Length in the prefix of the message.
         length: usize,

@@ -23,14 +23,14 @@ pub mod command {
 #[expect(
     missing_docs,
     clippy::large_enum_variant,
-    reason = "generated; cluster.proto has the words, and an answer lives for one call"
+    reason = "generated; documented in cluster.proto, and a response lives for one call"
 )]
 pub mod cluster {
     include!("generated/cluster.rs");
 }
 
 /// Messages between the registries of the nodes: `naming.proto`.
-#[expect(missing_docs, reason = "generated; naming.proto has the words")]
+#[expect(missing_docs, reason = "generated; documented in naming.proto")]
 pub mod naming {
     include!("generated/naming.rs");
 }

@@ -286,7 +286,7 @@ impl Core {
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.committed,
-            "truncation at {from} reaches the committed {}",
+            "truncation at {from} would remove committed entry {}",
             self.committed
         );
         self.log.truncate_from(from, previous);
@@ -339,7 +339,7 @@ impl Core {
     pub(crate) fn commit_to(&mut self, index: Index) {
         assert!(
             index <= self.log.last().index,
-            "commit {index} beyond the log's {}",
+            "commit index {index} is beyond the last log index {}",
             self.log.last().index
         );
         self.committed = self.committed.max(index);
@@ -427,7 +427,7 @@ impl Core {
     pub(crate) fn on_applied(&mut self, index: Index) {
         assert!(
             index <= self.applying,
-            "applied {index}, given out {}",
+            "applied index {index} is beyond the last index handed out, {}",
             self.applying
         );
         if index > self.applied {
@@ -465,7 +465,7 @@ impl Core {
         persist.token = self
             .writes
             .submit((!is_promised).then_some(promise), self.log.last().index);
-        assert!(self.out.persist.is_none(), "two writes in one turn");
+        assert!(self.out.persist.is_none(), "two writes in one step");
         self.out.persist = Some(persist);
     }
 
@@ -491,7 +491,7 @@ impl Core {
         if cut <= self.log.base().id.index {
             return;
         }
-        let term = self.log.term(cut).expect("a cut lies in the log");
+        let term = self.log.term(cut).expect("the compaction index is in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
             Some(checksum) => self.cut_at(LogBase { id, checksum }),
@@ -525,7 +525,7 @@ impl Core {
     pub(crate) fn cut_at(&mut self, base: LogBase) {
         assert!(
             base.id.index <= self.applied,
-            "cut at {} beyond the applied {}",
+            "compaction at {} is beyond the applied index {}",
             base.id.index,
             self.applied
         );

@@ -9,7 +9,7 @@ pub enum Refusal {
     #[error("no leader is known")]
     NoLeader,
     /// Another node is the leader.
-    #[error("node {0} leads")]
+    #[error("not the leader; the leader is node {0}")]
     NotLeader(NodeId),
     /// Too many entries wait to be committed. The caller may retry later.
     #[error("too many uncommitted bytes")]
@@ -18,13 +18,13 @@ pub enum Refusal {
     #[error("disk space is low on a quorum")]
     LowOnSpace,
     /// The entry exceeds the maximum size.
-    #[error("the entry is larger than the limit")]
+    #[error("the entry exceeds the size limit")]
     TooLarge,
     /// Leadership is being transferred.
     #[error("leadership is being transferred")]
     Transferring,
     /// Another membership change is in progress.
-    #[error("another membership change is under way")]
+    #[error("another membership change is in progress")]
     ChangeInProgress,
     /// The first entry of the leader's term is not committed yet.
     #[error("the leader has not committed an entry of its term yet")]
@@ -33,16 +33,16 @@ pub enum Refusal {
     #[error("node {0} is not a member")]
     UnknownMember(NodeId),
     /// The node id belongs to a member with another incarnation, which must be removed first.
-    #[error("node {0} is a member under another incarnation")]
+    #[error("node {0} is a member with a different incarnation")]
     OtherIncarnation(NodeId),
     /// The address belongs to another member.
-    #[error("the address belongs to node {0}")]
+    #[error("the address is already used by node {0}")]
     AddressTaken(NodeId),
     /// No voter would be left.
     #[error("the last voter cannot be removed")]
     LastVoter,
     /// The target of a transfer cannot lead: it is a learner, suspect, low on disk space, or lags too far behind.
-    #[error("node {0} cannot lead now")]
+    #[error("node {0} cannot become the leader now")]
     CannotLead(NodeId),
 }
 

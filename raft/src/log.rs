@@ -118,7 +118,7 @@ impl Log {
             return Some(*term);
         }
         let after = self.runs.partition_point(|(first, _)| *first <= index);
-        assert!(after > 0, "no run of terms holds index {index}");
+        assert!(after > 0, "no term run contains index {index}");
         Some(self.runs[after - 1].1)
     }
 
@@ -197,7 +197,7 @@ impl Log {
         let kept = from.prev();
         let term = self.term(kept).expect("the entry before a truncation exists");
         if let Some(known) = self.checksum(kept) {
-            assert!(known == previous, "truncation at {from} hangs on another chain");
+            assert!(known == previous, "checksum chain mismatch in truncation at {from}");
         }
         while let Some(entry) = self.cache.back() {
             if entry.index() < from {

@@ -46,10 +46,10 @@ pub enum Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
     /// The bytes end too early.
-    #[error("the configuration is cut short")]
+    #[error("the configuration is truncated")]
     Short,
     /// The configuration was written by a newer version.
-    #[error("configuration format {0} is not known")]
+    #[error("unknown configuration format {0}")]
     Version(u8),
     /// The bytes are invalid or contain more than one configuration.
     #[error("the configuration is malformed")]
@@ -217,7 +217,7 @@ impl Configuration {
         out.push(VERSION);
         out.extend_from_slice(&(self.members.len() as u16).to_le_bytes());
         for (id, member) in &self.members {
-            assert!(*id == member.id, "member {} filed under {id}", member.id);
+            assert!(*id == member.id, "member {} is stored under ID {id}", member.id);
             assert!(
                 member.address.len() <= ADDRESS_BYTES_MAX,
                 "address of node {id} too long"

@@ -61,7 +61,7 @@ impl Raft {
         );
         assert!(
             recovered.applied <= last,
-            "applied {} beyond the log's {last}",
+            "applied index {} is beyond the last log index {last}",
             recovered.applied
         );
         assert!(

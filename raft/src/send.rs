@@ -138,11 +138,11 @@ impl Core {
         {
             assert!(
                 self.log.holds(meta.last),
-                "the snapshot ends with an entry that the log does not hold"
+                "the last entry of the snapshot is not in the log"
             );
             assert!(
                 *configuration == meta.configuration,
-                "the snapshot carries another membership"
+                "the snapshot has a different membership"
             );
         }
         if self

@@ -104,7 +104,7 @@ impl Writes {
     pub(crate) fn confirm(&mut self, token: Token) -> Option<Index> {
         assert!(
             token < self.next,
-            "write {token} was confirmed and never given out"
+            "write {token} was confirmed but never issued"
         );
         self.confirmed = self.confirmed.max(token);
         let mut proven = None;

@@ -106,8 +106,8 @@ impl BackupFile {
             reason: reason.to_owned(),
         };
         let error = |source: io::Error| match source.kind() {
-            io::ErrorKind::UnexpectedEof => wrong("it is cut off"),
-            io::ErrorKind::IsADirectory => wrong("it is a directory"),
+            io::ErrorKind::UnexpectedEof => wrong("the file is truncated"),
+            io::ErrorKind::IsADirectory => wrong("the path is a directory"),
             io::ErrorKind::NotFound => OpenError::NoBackup { path: path.clone() },
             _ => OpenError::io("cannot read", &path, source),
         };
@@ -117,24 +117,25 @@ impl BackupFile {
         file.read_exact(&mut head).map_err(error)?;
         let mut fields = Fields(&head);
         if fields.bytes(8) != Some(MAGIC) {
-            return Err(wrong("it does not start as one"));
+            return Err(wrong("invalid file header"));
         }
         let version = fields.u32();
         if version != VERSION {
             return Err(wrong(&format!(
-                "it has version {version}, this server reads version {VERSION}: use a newer one"
+                "the backup has format version {version}, but this server supports version {VERSION}: use a newer \
+                 server"
             )));
         }
         let length = fields.u32() as usize;
         if length > MANIFEST_BYTES_MAX {
-            return Err(wrong("its manifest is too long"));
+            return Err(wrong("the manifest is too long"));
         }
         let mut rest = vec![0; length + 4];
         file.read_exact(&mut rest).map_err(error)?;
         let crc = rest.split_off(length);
         head.extend_from_slice(&rest);
         if crc32fast::hash(&head).to_le_bytes() != *crc {
-            return Err(wrong("the checksum of its manifest does not fit"));
+            return Err(wrong("manifest checksum mismatch"));
         }
         Ok(BackupFile {
             path,

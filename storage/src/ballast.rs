@@ -45,7 +45,7 @@ impl Ballast {
             Ok(()) => self.bytes = BALLAST_BYTES,
             Err(error) => {
                 self.is_impossible = !crate::space::is_full(&error);
-                tracing::debug!(path = %self.path.display(), %error, "no disk space can be reserved");
+                tracing::debug!(path = %self.path.display(), %error, "failed to reserve disk space");
             }
         }
     }
@@ -61,7 +61,7 @@ impl Ballast {
         match self.file().and_then(|file| file.set_len(rest)) {
             Ok(()) => self.bytes = rest,
             Err(error) => {
-                tracing::warn!(path = %self.path.display(), %error, "the file that reserves disk space cannot be cut");
+                tracing::warn!(path = %self.path.display(), %error, "failed to shrink the file that reserves disk space");
             }
         }
         self.bytes == rest

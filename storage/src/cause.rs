@@ -52,12 +52,12 @@ impl fmt::Display for DatabaseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.cause(), &self.0) {
             (Some(cause), _) => cause.fmt(f),
-            (None, fjall::Error::Poisoned) if self.lacks_files() => f.write_str("no file is free"),
+            (None, fjall::Error::Poisoned) if self.lacks_files() => f.write_str("too many open files"),
             (None, fjall::Error::Poisoned) => f.write_str("an earlier write failed"),
             (None, fjall::Error::Storage(lsm_tree::Error::ChecksumMismatch { .. })) => {
-                f.write_str("a block of a table does not match its checksum")
+                f.write_str("checksum mismatch in a table block")
             }
-            (None, error) => write!(f, "a file cannot be understood ({error:?})"),
+            (None, error) => write!(f, "failed to decode a file ({error:?})"),
         }
     }
 }
@@ -75,26 +75,26 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
     }
     match (platform::exhausted_limit(error), error.kind()) {
         (Some(FileLimit::Process), _) => RAISE_FILES,
-        (Some(FileLimit::Machine), _) => "raise the limit of open files of this machine (fs.file-max)",
-        (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the server's user",
-        (None, ErrorKind::StorageFull) => "free space on the volume",
+        (Some(FileLimit::Machine), _) => "raise the system-wide open file limit (fs.file-max)",
+        (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the user that runs the server",
+        (None, ErrorKind::StorageFull) => "free up space on the volume",
         (None, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
-            "check that all files of the data folder belong to the server's user (`chown -R`), and that its volume is not \
-             read-only"
+            "check that all files in the data directory are owned by the user that runs the server (`chown -R`), and \
+             that the volume is not read-only"
         }
         (None, ErrorKind::NotADirectory | ErrorKind::AlreadyExists) => {
-            "check that the folder exists or can be made, and that no file has its name"
+            "check that the directory exists or can be created, and that no file has the same name"
         }
         // A thread that cannot be started is reported as `EAGAIN`.
         (None, ErrorKind::OutOfMemory | ErrorKind::WouldBlock) => {
-            "give the process more memory, or raise its limit of threads (TasksMax= for systemd)"
+            "give the process more memory, or raise its thread limit (TasksMax= for systemd)"
         }
         _ => CHECK_DISK,
     }
 }
 
 const CHECK_DISK: &str = "check the disk";
-const RAISE_FILES: &str = "raise the limit of open files (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
+const RAISE_FILES: &str = "raise the open file limit (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
 
 #[cfg(test)]
 mod tests {

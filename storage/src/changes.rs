@@ -40,7 +40,7 @@ impl Changes {
     pub(crate) fn put(&mut self, table: u8, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         let start = self.values.len();
         write(&mut self.values);
-        assert!(self.values.len() >= start, "a row has removed earlier ones");
+        assert!(self.values.len() >= start, "encoding a row removed earlier rows");
         self.push(table, key, Some(start..self.values.len()));
     }
 

@@ -32,7 +32,7 @@ pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The record is longer than the available bytes.
-    #[error("the record is cut off: {have} of {need} bytes")]
+    #[error("the record is truncated: {have} of {need} bytes")]
     Short {
         /// Available bytes.
         have: usize,
@@ -40,19 +40,19 @@ pub enum CodecError {
         need: usize,
     },
     /// Another version has written the record, or it is damaged.
-    #[error("record version {0} is not known")]
+    #[error("unknown record version {0}")]
     Version(u8),
     /// The kind does not exist.
-    #[error("entry kind {0} is not known")]
+    #[error("unknown entry type {0}")]
     Kind(u8),
     /// The length exceeds [`PAYLOAD_BYTES_MAX`].
-    #[error("the record claims {0} bytes, more than any record has")]
+    #[error("the record length of {0} bytes exceeds the maximum")]
     Length(usize),
     /// The checksum does not match.
-    #[error("the checksum of entry {0} does not fit its bytes")]
+    #[error("checksum mismatch in entry {0}")]
     Checksum(Index),
     /// The entry does not follow the previous one: its index or the chained checksum is wrong.
-    #[error("entry {found} is not linked to entry {before}")]
+    #[error("entry {found} does not continue the checksum chain of entry {before}")]
     Chain {
         /// The entry found.
         found: Index,
@@ -70,7 +70,7 @@ pub fn encoded_len(entry: &Entry) -> usize {
 pub fn encode(entry: &Entry, out: &mut impl BufMut) {
     assert!(
         entry.payload.len() <= PAYLOAD_BYTES_MAX,
-        "an entry of {} bytes",
+        "entry too large: {} bytes",
         entry.payload.len()
     );
     let mut head = [0u8; HEADER_BYTES];

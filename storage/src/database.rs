@@ -74,7 +74,7 @@ impl Survey {
             let folder = folder.display();
             survey
                 .damage
-                .push(format!("a folder in {folder}/keyspaces is missing"));
+                .push(format!("a directory in {folder}/keyspaces is missing"));
         }
         for (position, (_, path)) in keyspaces.into_iter().enumerate() {
             if position < count {

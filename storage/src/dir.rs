@@ -286,7 +286,7 @@ impl Format {
         let mut lines = text.lines();
         let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix(' ');
         let version = field("rnacos-format").and_then(|value| value.parse::<u32>().ok());
-        let version = version.ok_or_else(|| damaged("it does not start with a version"))?;
+        let version = version.ok_or_else(|| damaged("the version line is missing"))?;
         // If the checksum fits the known version, the digit of the version has changed on the disk.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
@@ -310,7 +310,7 @@ impl Format {
             incarnation: Incarnation(incarnation),
         };
         if version != FORMAT_VERSION || format.to_text() != text {
-            return Err(damaged("its checksum does not fit"));
+            return Err(damaged("checksum mismatch"));
         }
         Ok(format)
     }

@@ -15,8 +15,7 @@ use crate::space::{NoRoom, is_full};
 pub enum StorageError {
     /// The log could not be read, written or synced.
     #[error(
-        "the log in {folder} failed: {source}; \
-             {}, then restart: what was acknowledged is checked again at the start",
+        "raft log error in {folder}: {source}; {}, then restart: acknowledged writes are verified at startup",
         .source.step()
     )]
     Wal {
@@ -28,8 +27,7 @@ pub enum StorageError {
     },
     /// The state tables could not be read, written or synced.
     #[error(
-        "the state tables in {folder} failed: {source}; \
-             {}, then restart",
+        "state table error in {folder}: {source}; {}, then restart",
         .source.step()
     )]
     State {
@@ -51,7 +49,7 @@ pub enum StorageError {
         source: io::Error,
     },
     /// A snapshot file does not match its name or checksums.
-    #[error("the snapshot {path} is damaged ({reason}); it is not used")]
+    #[error("snapshot {path} is corrupt ({reason}) and will not be used")]
     SnapshotDamaged {
         /// The file.
         path: PathBuf,
@@ -60,20 +58,19 @@ pub enum StorageError {
     },
     /// A row that this crate has stored for its own use cannot be decoded.
     #[error(
-        "the state tables hold a damaged {what} record; \
-             stop the node and run `rnacos recover inspect`"
+        "the state tables contain a corrupt {what} record; stop the node and run `rnacos recover inspect`"
     )]
     StateRecord {
         /// Which record.
         what: &'static str,
     },
     /// A large write was not started for lack of space. Nothing has failed.
-    #[error("the volume has no room: {0}")]
+    #[error("not enough free space on the volume: {0}")]
     NoRoom(#[from] NoRoom),
     /// The data folder is no longer at the path at which it was opened.
     #[error(
-        "the data folder {folder} was removed, moved or replaced while this node was using it: what was written \
-         since then is lost; put the folder back, or start this node on an empty one and let it join its cluster again"
+        "the data directory {folder} was deleted, moved or replaced while this node was running: later writes are \
+         lost; move the directory back, or start this node on an empty one and let it rejoin its cluster"
     )]
     FolderGone {
         /// The previous path.
@@ -95,8 +92,7 @@ pub enum StorageError {
 pub enum OpenError {
     /// Another process uses the folder.
     #[error(
-        "the data folder {folder} is in use by process {pid}; \
-             stop that process or set another RNACOS_DATA_DIR"
+        "the data directory {folder} is in use by process {pid}; stop that process or set a different RNACOS_DATA_DIR"
     )]
     Locked {
         /// The folder.
@@ -117,9 +113,8 @@ pub enum OpenError {
     },
     /// The folder contains data of r-nacos.
     #[error(
-        "{folder} holds data of r-nacos ({file}); it was left untouched; \
-             set RNACOS_DATA_DIR to an empty folder, start the server, and run `rnacos import r-nacos {folder}` \
-             (docs/migration.md)"
+        "{folder} contains r-nacos data ({file}) and was not modified; set RNACOS_DATA_DIR to an empty directory, \
+         start the server, and run `rnacos import r-nacos {folder}` (docs/migration.md)"
     )]
     ForeignFolder {
         /// The folder.
@@ -129,9 +124,9 @@ pub enum OpenError {
     },
     /// The folder contains files of another program.
     #[error(
-        "{folder} holds files that are not of this server ({files}); they were left untouched; \
-             set RNACOS_DATA_DIR to an empty folder. The data of Nacos are read with `rnacos import nacos URL` or \
-             `rnacos import mysql` (docs/migration.md)"
+        "{folder} contains files that do not belong to rnacos ({files}) and was not modified; set RNACOS_DATA_DIR to \
+         an empty directory. To import Nacos data, use `rnacos import nacos URL` or `rnacos import mysql` \
+         (docs/migration.md)"
     )]
     NotEmpty {
         /// The folder.
@@ -141,8 +136,8 @@ pub enum OpenError {
     },
     /// A newer version has written the folder.
     #[error(
-        "{folder} has format {found}, this version knows formats up to {known}; \
-             start the newer version again, or restore a backup made before the upgrade"
+        "{folder} has storage format {found}, but this version supports formats up to {known}; start the newer \
+         version again, or restore a backup created before the upgrade"
     )]
     NewerFormat {
         /// The folder.
@@ -154,8 +149,7 @@ pub enum OpenError {
     },
     /// The FORMAT file cannot be read.
     #[error(
-        "{path} is damaged ({reason}); \
-             nothing was changed; run `rnacos recover inspect`"
+        "{path} is corrupt ({reason}); nothing was changed; run `rnacos recover inspect`"
     )]
     FormatDamaged {
         /// The file.
@@ -165,9 +159,9 @@ pub enum OpenError {
     },
     /// The folder belongs to another node.
     #[error(
-        "{folder} belongs to node {found}, this node is {expected}. If it is to go on as node {found}, set \
-             RNACOS_RAFT_NODE_ID={found}. If it is to join a cluster as node {expected}, it needs a folder of its own: set \
-             another RNACOS_DATA_DIR, or move this folder away if nobody needs its data"
+        "{folder} belongs to node {found}, but this node is configured as node {expected}. To continue as node \
+         {found}, set RNACOS_RAFT_NODE_ID={found}. To join a cluster as node {expected}, use a separate data \
+         directory: set a different RNACOS_DATA_DIR, or move this directory away if its data is no longer needed"
     )]
     OtherNode {
         /// The folder.
@@ -179,8 +173,7 @@ pub enum OpenError {
     },
     /// A restore into this folder was interrupted.
     #[error(
-        "a backup was being restored into {folder} and the restore did not end: give `rnacos restore` again with the \
-             same folder"
+        "the restore of a backup into {folder} did not finish: run `rnacos restore` again with the same directory"
     )]
     RestoreUnfinished {
         /// The folder.
@@ -188,8 +181,8 @@ pub enum OpenError {
     },
     /// A backup can only be restored into an empty folder.
     #[error(
-        "{folder} holds the data of a node; it was left untouched: restore into an empty folder (--data-dir), or move \
-             this one away first"
+        "{folder} already contains node data and was not modified: restore into an empty directory (--data-dir), or \
+         move this one away first"
     )]
     HoldsData {
         /// The folder.
@@ -209,14 +202,14 @@ pub enum OpenError {
     },
     /// No file says who the members are.
     #[error(
-        "the log, the file `members` and the state in {folder} name no member of the cluster; restore a backup"
+        "no cluster member was found in the log, the file `members` or the state in {folder}; restore a backup"
     )]
     NoMembership {
         /// The directory.
         folder: PathBuf,
     },
     /// The log of another member cannot be appended to that of this node.
-    #[error("the log {path} cannot be used: {reason}; nothing was changed")]
+    #[error("cannot use the log {path}: {reason}; nothing was changed")]
     UnusableLog {
         /// The other log.
         path: PathBuf,
@@ -224,7 +217,7 @@ pub enum OpenError {
         reason: String,
     },
     /// A backup file cannot be read.
-    #[error("{path} is not a whole backup: {reason}")]
+    #[error("{path} is not a valid backup: {reason}")]
     Backup {
         /// The file.
         path: PathBuf,
@@ -232,7 +225,7 @@ pub enum OpenError {
         reason: String,
     },
     /// The operation is not possible in the folder's current stage.
-    #[error("the data folder {folder} is {found}, {needed} is needed for this step")]
+    #[error("the data directory {folder} is in stage `{found}`, but this step requires stage `{needed}`")]
     WrongStage {
         /// The folder.
         folder: PathBuf,
@@ -243,9 +236,9 @@ pub enum OpenError {
     },
     /// The folder has neither a FORMAT file nor a mark, but contains data.
     #[error(
-        "{folder} has neither a FORMAT file nor a valid mark, but data ({what}); \
-             nothing was changed; if the node may lose it, run `rnacos recover accept-loss`, \
-             otherwise restore the missing files from a backup of this node"
+        "{folder} contains data ({what}) but neither a FORMAT file nor a valid mark file; nothing was changed; if \
+         losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the missing files from \
+         a backup of this node"
     )]
     UnknownData {
         /// The folder.
@@ -255,9 +248,8 @@ pub enum OpenError {
     },
     /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is whole.
     #[error(
-        "the mark file in {folder} is missing or damaged, so it is not known whether the log has lost its end; \
-             nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to go on with the log \
-             as it is"
+        "the mark file in {folder} is missing or corrupt, so the last log entries may have been lost; nothing was \
+         changed; this node is the only voter: run `rnacos recover accept-loss` to continue with the current log"
     )]
     MarkLost {
         /// The folder.
@@ -265,10 +257,9 @@ pub enum OpenError {
     },
     /// The log and the mark contain different votes for the same term.
     #[error(
-        "{folder} holds two different votes of term {term} (for nodes {log} and {mark}): \
-             this node can no longer be trusted as a member; remove it from its cluster, move the folder \
-             away and start it anew with RNACOS_RAFT_JOIN_ADDR; if it is alone, run \
-             `rnacos recover accept-loss`"
+        "{folder} contains two different votes for term {term} (for nodes {log} and {mark}): this node can no longer \
+         be trusted as a member; remove it from its cluster, move the data directory away, and start the node with \
+         RNACOS_RAFT_JOIN_ADDR; if it is a single node, run `rnacos recover accept-loss`"
     )]
     TwoVotes {
         /// The folder.
@@ -282,10 +273,9 @@ pub enum OpenError {
     },
     /// The only voter of a cluster has lost data. No other node could restore them.
     #[error(
-        "this node is the only voter and may have lost what it had acknowledged ({reason}); \
-             it does not serve in this state; if you have the newest files, put them back; otherwise run \
-             `rnacos recover inspect` to see what is missing and \
-             `rnacos recover accept-loss` to go on without it, or restore a backup of {folder}"
+        "this node is the only voter and may have lost acknowledged writes ({reason}); it does not serve requests in \
+         this state; if you have the latest files, restore them; otherwise run `rnacos recover inspect` to see what \
+         is missing and `rnacos recover accept-loss` to continue without it, or restore a backup of {folder}"
     )]
     LoneSuspect {
         /// The folder.
@@ -297,9 +287,9 @@ pub enum OpenError {
     },
     /// The only voter of a cluster cannot use its log or its state. No other node could restore them.
     #[error(
-        "this node is the only voter, and its data are damaged: {reason}; nothing was deleted; if you have a good copy \
-             of these files, put it back; otherwise run `rnacos recover inspect`, which says what is at stake, then restore a backup or run \
-             `rnacos recover accept-loss`"
+        "this node is the only voter, and its data is corrupt: {reason}; nothing was deleted; if you have an intact \
+         copy of these files, restore it; otherwise run `rnacos recover inspect` to see what would be lost, then \
+         restore a backup or run `rnacos recover accept-loss`"
     )]
     LoneDamaged {
         /// What was found.
@@ -307,15 +297,15 @@ pub enum OpenError {
     },
     /// Rows are damaged without which the rest would be wrong or unsafe.
     #[error(
-        "the damage reaches table {table} of the state, whose rows cannot be given up (docs/storage-format.md); the state \
-             was not changed: put back a good copy of the damaged file, or restore a backup"
+        "state table {table} is corrupt, and its rows cannot be discarded (docs/storage-format.md); the state was \
+         not changed: replace the corrupt file with an intact copy, or restore a backup"
     )]
     NoSalvage {
         /// Number of the table.
         table: u8,
     },
     /// `aside/` has nothing to put back under this name.
-    #[error("{folder} holds no {what}; `rnacos recover inspect` lists what it holds")]
+    #[error("{folder} contains no {what}; run `rnacos recover inspect` to list its contents")]
     NotAside {
         /// `aside/`.
         folder: PathBuf,
@@ -323,7 +313,7 @@ pub enum OpenError {
         what: String,
     },
     /// What would be put back is damaged.
-    #[error("what lies aside is damaged ({reason}); nothing was changed: {hint}")]
+    #[error("the quarantined data is corrupt ({reason}); nothing was changed: {hint}")]
     AsideDamaged {
         /// What was found.
         reason: String,
@@ -348,8 +338,7 @@ pub enum ReadError {
     },
     /// An entry is damaged.
     #[error(
-        "entry {index} of the log is damaged: {source}; \
-             stop the node and run `rnacos recover inspect`"
+        "log entry {index} is corrupt: {source}; stop the node and run `rnacos recover inspect`"
     )]
     Damaged {
         /// Index of the entry.

@@ -9,8 +9,8 @@ use raft::{Boot, Index};
 pub enum Finding {
     /// The usual result of a crash.
     #[error(
-        "{journal} ended in a write that was never acknowledged ({reason}); \
-             cut at byte {offset}, a copy is in {copy}"
+        "{journal} ended with an incomplete write that was never acknowledged ({reason}); truncated it at byte \
+         {offset} and saved a copy in {copy}"
     )]
     TornTail {
         /// The journal.
@@ -23,7 +23,7 @@ pub enum Finding {
         copy: PathBuf,
     },
     /// Data that had been synced are lost.
-    #[error("{journal} is damaged ({reason}); cut at byte {offset}, a copy of all of it is in {copy}")]
+    #[error("{journal} is corrupt ({reason}); truncated it at byte {offset} and saved a full copy in {copy}")]
     Damage {
         /// The journal.
         journal: PathBuf,
@@ -36,8 +36,8 @@ pub enum Finding {
     },
     /// This node may have lost entries that it had acknowledged.
     #[error(
-        "this node is suspect since boot {since}: {reason}; it counts for nothing until a leader \
-             has seen it catch up"
+        "this node is suspect (it may have lost data) since boot {since}: {reason}; it does not count toward a \
+         quorum until it has caught up with a leader"
     )]
     Suspect {
         /// The boot at which this was detected.
@@ -46,16 +46,16 @@ pub enum Finding {
         reason: String,
     },
     /// One slot of the mark could not be read. The other one was used.
-    #[error("one slot of the mark was unreadable (a torn write); it is written anew")]
+    #[error("one slot of the mark file was unreadable (torn write); rewriting it")]
     MarkSlot,
     /// The FORMAT file was missing or damaged and was written again.
-    #[error("the FORMAT file was missing or damaged; it is written anew from the mark")]
+    #[error("the FORMAT file was missing or corrupt; recreating it from the mark file")]
     FormatRestored,
     /// A file without data of its own was missing or damaged.
-    #[error("{0} was missing or damaged; it is written anew")]
+    #[error("{0} was missing or corrupt; recreating it")]
     Rewritten(PathBuf),
     /// A file of another program lay within a database.
-    #[error("{path} is not a file of this server; it was moved to {moved}")]
+    #[error("{path} does not belong to rnacos; moved it to {moved}")]
     Stray {
         /// The previous path.
         path: PathBuf,
@@ -63,13 +63,13 @@ pub enum Finding {
         moved: PathBuf,
     },
     /// A snapshot file cannot be used.
-    #[error("the snapshot {0} is damaged and not used; it was moved aside")]
+    #[error("snapshot {0} is corrupt; moved it to quarantine")]
     SnapshotDamaged(PathBuf),
     /// The interrupted installation of a snapshot was completed.
-    #[error("the state tables were brought to {0} from the snapshot there")]
+    #[error("restored the state tables from the snapshot at entry {0}")]
     StateInstalled(Index),
     /// The state tables could not be used and were moved aside.
-    #[error("the state tables cannot be used ({reason}); they were moved to {moved}")]
+    #[error("the state tables are unusable ({reason}); moved them to {moved}")]
     StateMoved {
         /// The reason.
         reason: String,
@@ -77,7 +77,7 @@ pub enum Finding {
         moved: PathBuf,
     },
     /// The log could not be used and was moved aside.
-    #[error("the log cannot be used as it is ({reason}); it was moved to {moved}")]
+    #[error("the log is unusable ({reason}); moved it to {moved}")]
     LogMoved {
         /// The reason.
         reason: String,
@@ -95,10 +95,10 @@ pub enum Finding {
         to: String,
     },
     /// The log was restarted after this index.
-    #[error("the log starts anew after {0}")]
+    #[error("started a new log after entry {0}")]
     LogRestarted(Index),
     /// Entries at the end of the log were removed.
-    #[error("{count} keys of the log after {after} are not linked to it and were removed")]
+    #[error("removed log records after entry {after} that do not continue the checksum chain (count: {count})")]
     EntriesRemoved {
         /// Last remaining index.
         after: Index,

@@ -352,7 +352,7 @@ impl Folder {
     fn fault(&self, point: Point) -> Result<(), OpenError> {
         self.faults
             .at(point)
-            .map_err(|source| OpenError::io("cannot form", &self.paths.root, source))
+            .map_err(|source| OpenError::io("cannot initialize", &self.paths.root, source))
     }
 }
 

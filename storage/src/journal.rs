@@ -212,12 +212,12 @@ fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
 
 /// Parses the batch at the start of `bytes`. Its sequence number must be higher than `after`.
 fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static str> {
-    let (count, sequence) = parse_start(bytes).ok_or("its start marker is damaged")?;
+    let (count, sequence) = parse_start(bytes).ok_or("corrupt batch start marker")?;
     if !is_next_sequence(sequence, after) {
-        return Err("its sequence number is out of order");
+        return Err("batch sequence number out of order");
     }
     if count == 0 {
-        return Err("it claims to be empty");
+        return Err("empty batch");
     }
     let mut fields = Fields(bytes.get(START_BYTES..).unwrap_or_default());
     let total = fields.0.len();
@@ -226,17 +226,17 @@ fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static
     }
     let items = START_BYTES..START_BYTES + (total - fields.0.len());
     if fields.0.len() < 1 + 8 + TRAILER.len() {
-        return Err("it is cut off");
+        return Err("truncated batch");
     }
     if fields.u8() != TAG_END {
-        return Err("its end marker is missing");
+        return Err("missing batch end marker");
     }
     let checksum = fields.u64();
     if fields.bytes(TRAILER.len()) != Some(TRAILER) {
-        return Err("its trailer is damaged");
+        return Err("corrupt batch trailer");
     }
     if xxhash_rust::xxh3::xxh3_64(bytes.get(items.clone()).unwrap_or_default()) != checksum {
-        return Err("its checksum does not fit");
+        return Err("batch checksum mismatch");
     }
     Ok(ParsedBatch {
         sequence,
@@ -252,7 +252,7 @@ fn is_next_sequence(sequence: u64, after: Option<u64>) -> bool {
 
 fn next_item<'a>(fields: &mut Fields<'a>) -> Result<Option<Item<'a>>, &'static str> {
     if fields.0.len() < 9 {
-        return Err("it is cut off");
+        return Err("truncated batch");
     }
     match fields.u8() {
         TAG_ITEM => {}
@@ -260,10 +260,10 @@ fn next_item<'a>(fields: &mut Fields<'a>) -> Result<Option<Item<'a>>, &'static s
             fields.u64();
             return Ok(None);
         }
-        _ => return Err("an item marker is damaged"),
+        _ => return Err("corrupt item marker"),
     }
     if fields.0.len() < 20 {
-        return Err("it is cut off");
+        return Err("truncated batch");
     }
     // 0 is a value, 1 a tombstone, 2 a weak tombstone. A journal contains no other types.
     let value_type = fields.u8();
@@ -273,10 +273,10 @@ fn next_item<'a>(fields: &mut Fields<'a>) -> Result<Option<Item<'a>>, &'static s
     let value_length = fields.u32();
     let stored_length = fields.u32();
     if value_type > 2 || compression != 0 || value_length != stored_length {
-        return Err("an item header is damaged");
+        return Err("corrupt item header");
     }
-    let key = fields.bytes(key_length).ok_or("it is cut off")?;
-    let value = fields.bytes(stored_length as usize).ok_or("it is cut off")?;
+    let key = fields.bytes(key_length).ok_or("truncated batch")?;
+    let value = fields.bytes(stored_length as usize).ok_or("truncated batch")?;
     Ok(Some(Item {
         keyspace,
         key,
@@ -450,7 +450,7 @@ impl FolderScan {
                 .to_string_lossy()
                 .into_owned();
             format!(
-                "journal {name} at byte {}: {} ({} intact batches from there on)",
+                "journal {name} at byte {}: {} (intact batches after this point: {})",
                 cut.offset, cut.reason, cut.batches_after
             )
         });
@@ -471,7 +471,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
     let mut result = FolderScan::default();
     let journals = journals(folder)?;
     if journals.is_empty() && database == Database::Wal {
-        result.missing.push("no journal is there".to_owned());
+        result.missing.push("no journal found".to_owned());
     }
     let newest = journals.last().map(|(number, _)| *number);
     let mut before: Option<(u64, Option<u64>)> = None;
@@ -489,7 +489,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
                 let ends_at = scan.bad.as_ref().map_or(scan.valid_bytes, |bad| bad.ends_at);
                 // These batches are intact, so they were written completely and are not torn.
                 let batches_after = scan.batches;
-                let reason = "its sequence numbers do not follow those of the journal before";
+                let reason = "sequence numbers do not continue from the previous journal";
                 scan = Scan {
                     bad: Some(Bad {
                         reason,
@@ -592,7 +592,7 @@ pub(crate) fn apply_cut(
 
 /// Truncates a journal, and syncs the file and the folder.
 pub(crate) fn truncate(cut: &Cut, faults: &Faults) -> Result<(), StorageError> {
-    let error = |source| StorageError::file("cannot cut", &cut.path, source);
+    let error = |source| StorageError::file("cannot truncate", &cut.path, source);
     faults.at(Point::JournalCut).map_err(error)?;
     let file = File::options().write(true).open(&cut.path).map_err(error)?;
     file.set_len(cut.offset).map_err(error)?;

@@ -66,16 +66,16 @@ pub struct Mark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SlotError {
     /// Too few bytes.
-    #[error("the slot is cut off")]
+    #[error("the slot is truncated")]
     Short,
     /// The slot was never written, or was overwritten with something else.
-    #[error("the slot does not start as one")]
+    #[error("invalid slot header")]
     Magic,
     /// The crc32 does not match.
-    #[error("the checksum of the slot does not fit")]
+    #[error("slot checksum mismatch")]
     Checksum,
     /// The slot is intact but has another version.
-    #[error("the slot has version {0}")]
+    #[error("unsupported slot version {0}")]
     Version(u32),
 }
 

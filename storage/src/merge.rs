@@ -89,7 +89,7 @@ impl Store {
             if let Some(Stuck { no_room, .. }) = stuck.filter(|_| !was_stuck) {
                 tracing::warn!(
                     folder = %self.folder.display(),
-                    "the tables of the state cannot be merged, so removed configs give no room back: {no_room}"
+                    "cannot compact the state tables, so deleting configs does not free disk space: {no_room}"
                 );
             }
             if stuck.is_some() || (self.room.is_short() && is_little) {

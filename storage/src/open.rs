@@ -189,7 +189,7 @@ impl Opening {
             return Ok(());
         }
         let reason = self.reason.clone();
-        let reason = reason.unwrap_or_else(|| format!("found at start number {since}, not accepted yet"));
+        let reason = reason.unwrap_or_else(|| format!("detected at boot {since}; the loss has not been accepted yet"));
         Err(OpenError::LoneSuspect {
             folder: self.folder.paths.root.clone(),
             reason,
@@ -429,7 +429,7 @@ impl Opening {
         let Some(cluster_id) = self.mark.cluster_id else {
             return Err(OpenError::FormatDamaged {
                 path: self.folder.paths.format(),
-                reason: "it is missing, and the mark names no cluster",
+                reason: "the file is missing, and the mark file has no cluster ID",
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
@@ -472,7 +472,7 @@ fn find_mark(
     }
     let boot = unused_boot(folder)?;
     let since = Boot(boot.0 + 1);
-    let reason = "its mark is missing or damaged".to_owned();
+    let reason = "the mark file is missing or corrupt".to_owned();
     findings.push(Finding::Suspect { since, reason });
     let mark = Mark {
         cluster_id: Some(format.cluster_id),

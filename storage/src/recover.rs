@@ -99,7 +99,7 @@ fn free_unknown_data(dir: &Path) -> Result<Option<Recovery>, OpenError> {
         return Ok(None);
     }
     let paths = &folder.paths;
-    let reason = "neither FORMAT nor mark says whose it is".to_owned();
+    let reason = "neither the FORMAT file nor the mark file identifies the node".to_owned();
     let mut findings = Vec::new();
     if let Some(moved) = dir::move_aside(paths, &paths.wal())? {
         findings.push(Finding::LogMoved {
@@ -151,7 +151,7 @@ pub fn force_single(
         .find_map(|(_, configuration)| configuration.members.get(&node.id))
         .map(|member| member.address.clone());
     let Some(address) = address else {
-        let what = "a log that names no member".to_owned();
+        let what = "a log without any cluster member".to_owned();
         return Err(OpenError::UnknownData {
             folder: paths.root,
             what,
@@ -273,15 +273,15 @@ impl fmt::Display for Recovery {
             writeln!(f, "{finding}")?;
         }
         match self.synced_before {
-            Some(index) => writeln!(f, "the log had been synced up to entry {index}, or further")?,
+            Some(index) => writeln!(f, "the log had been synced at least up to entry {index}")?,
             None => writeln!(
                 f,
-                "how far the log had been synced is not known: the mark was lost"
+                "the last synced log entry is unknown: the mark file was lost"
             )?,
         }
         write!(
             f,
-            "it now ends at entry {} of term {}; the state holds entry {}",
+            "the log now ends at entry {} of term {}; the state is at entry {}",
             self.last.index, self.last.term, self.applied
         )?;
         if self
@@ -289,7 +289,7 @@ impl fmt::Display for Recovery {
             .iter()
             .any(|finding| matches!(finding, Finding::Suspect { .. }))
         {
-            write!(f, "\nchanges that were acknowledged after that may be lost")?;
+            write!(f, "\nchanges that were acknowledged after that entry may be lost")?;
         }
         Ok(())
     }

@@ -251,7 +251,7 @@ impl Snapshots {
             return Ok(Some(file));
         }
         if !file.is_intact()? {
-            tracing::error!(path = %file.path.display(), "a snapshot file is damaged; a new one is made");
+            tracing::error!(path = %file.path.display(), "snapshot file is corrupt; creating a new snapshot");
             self.remove_if(|latest| latest == meta);
             return Ok(None);
         }
@@ -298,7 +298,7 @@ impl Snapshots {
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
-                reason: "a piece without its beginning",
+                reason: "the first chunk is missing",
             });
         };
         if active.is_due_for_sync(chunk) {
@@ -350,7 +350,7 @@ impl Snapshots {
                 .is_some_and(|latest| file_name(&latest) != file_name(&older.meta))
             && let Err(error) = fs::remove_file(&older.path)
         {
-            tracing::warn!(path = %older.path.display(), %error, "an old snapshot could not be removed");
+            tracing::warn!(path = %older.path.display(), %error, "failed to remove old snapshot");
         }
         Ok(())
     }
@@ -372,7 +372,7 @@ fn remove_unfinished(path: &Path) {
     if let Err(error) = fs::remove_file(path)
         && error.kind() != io::ErrorKind::NotFound
     {
-        tracing::warn!(path = %path.display(), %error, "a part of a snapshot could not be removed");
+        tracing::warn!(path = %path.display(), %error, "failed to remove partial snapshot");
     }
 }
 
@@ -422,11 +422,11 @@ impl Receiver {
         let skip = self
             .offset
             .checked_sub(chunk.offset)
-            .ok_or_else(|| damaged("a piece is missing"))?;
+            .ok_or_else(|| damaged("a chunk is missing"))?;
         let skip = usize::try_from(skip).unwrap_or(usize::MAX).min(chunk.data.len());
         let new = chunk.data.slice(skip..);
         if self.offset + new.len() as u64 > self.meta.size_bytes {
-            return Err(damaged("it is longer than announced"));
+            return Err(damaged("the data exceeds the expected size"));
         }
         let error = |source| StorageError::file("cannot write", &self.path, source);
         self.file.write_all_at(&new, self.offset).map_err(error)?;
@@ -446,10 +446,10 @@ impl Receiver {
             reason,
         };
         if self.offset != self.meta.size_bytes {
-            return Err(damaged("its size is not the announced one"));
+            return Err(damaged("size mismatch"));
         }
         if self.hasher.clone().finalize() != self.meta.file_checksum {
-            return Err(damaged("its checksum is not the announced one"));
+            return Err(damaged("checksum mismatch"));
         }
         let reader = ReadAt {
             file: &self.file,
@@ -464,7 +464,7 @@ impl Receiver {
             checksum: self.meta.checksum,
         };
         if stream.point() != point || stream.configuration() != &self.meta.configuration {
-            return Err(damaged("its header is not the announced one"));
+            return Err(damaged("the header does not match the expected metadata"));
         }
         Ok(())
     }
@@ -498,7 +498,7 @@ impl SnapshotFile {
             .file_name()
             .and_then(|name| name.to_str())
             .unwrap_or_default();
-        let file_checksum = name_checksum(name).ok_or_else(|| damaged("its name is not one"))?;
+        let file_checksum = name_checksum(name).ok_or_else(|| damaged("invalid snapshot file name"))?;
         let stream = SnapshotStream::new(
             ReadAt {
                 file: &file,
@@ -520,7 +520,7 @@ impl SnapshotFile {
             file_checksum,
         };
         if file_name(&meta) != name {
-            return Err(damaged("its name is that of another one"));
+            return Err(damaged("the file name does not match the snapshot's metadata"));
         }
         Ok(SnapshotFile {
             meta,
@@ -562,7 +562,7 @@ impl SnapshotFile {
             hasher.update(buffer.get(..read).unwrap_or_default());
         }
         if hasher.finalize() != self.meta.file_checksum || reader.offset != self.meta.size_bytes {
-            let reason = "its checksum does not fit";
+            let reason = "checksum mismatch";
             return Err(StorageError::SnapshotDamaged {
                 path: self.path.clone(),
                 reason,

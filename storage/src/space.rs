@@ -253,7 +253,7 @@ impl Room {
 /// A large write was not started, because there is not enough disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{} MiB are needed and {} MiB are free: make room on the volume, or make it larger",
+    "{} MiB required, {} MiB free: free up space on the volume, or expand it",
     needed_bytes.div_ceil(1 << 20),
     free_bytes >> 20
 )]

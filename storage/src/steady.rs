@@ -80,7 +80,7 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
             }
         });
         if let Err(error) = started {
-            tracing::warn!(%error, "tables are synced as a whole during this merge: no thread could be started");
+            tracing::warn!(%error, "failed to start the incremental sync thread: this compaction syncs each table in one step");
         }
         let merged = merge();
         drop(end);

@@ -215,7 +215,7 @@ impl Stored {
             .name(name.into())
             .spawn(move || store.run(work));
         let thread = thread.map_err(|source| {
-            StorageError::file("cannot start the thread that writes", &self.store.folder, source)
+            StorageError::file("cannot start the writer thread for", &self.store.folder, source)
         })?;
         self.threads.push(thread);
         Ok(())
@@ -338,11 +338,11 @@ impl Store {
         let applied = layers.applied;
         assert!(
             point.id.index > applied.id.index,
-            "applied {} twice: the tables stand at {}",
+            "applied entry {} twice: the tables are at entry {}",
             point.id.index,
             applied.id.index
         );
-        assert!(point.id.term >= applied.id.term, "terms go back");
+        assert!(point.id.term >= applied.id.term, "the term decreased");
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
         if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
@@ -399,7 +399,7 @@ impl Store {
     /// Called after an installation, when everything is durable up to `point` and no rows are collected.
     pub(crate) fn installed(&self, point: LogBase) {
         let mut layers = self.layers();
-        assert!(layers.storing.is_none(), "a store during an install");
+        assert!(layers.storing.is_none(), "flush in progress during a snapshot install");
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
         drop(layers);
         self.wake_merges();
@@ -502,7 +502,7 @@ impl Store {
     /// that no longer exists.
     fn run(&self, work: fn(&Store) -> Result<(), StorageError>) {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
-            .unwrap_or_else(|_| Err(StorageError::Panicked("the state could not be stored".into())));
+            .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
         if let Err(error) = result {
             let mut layers = self.layers();
             // The first failure is kept, because it is the cause of later ones.
@@ -582,12 +582,12 @@ impl Store {
         self.changed.notify_all();
         if let Some(no_room) = no_room {
             let why = match self.verifier.is_state_damaged() {
-                true => "damaged tables cannot be merged".to_owned(),
+                true => "corrupt tables cannot be compacted".to_owned(),
                 false => no_room.to_string(),
             };
             tracing::warn!(
                 folder = %self.folder.display(),
-                "applied writes cannot be stored and stay in memory and in the log: {why}"
+                "cannot flush applied writes to the state tables; they remain in memory and in the log: {why}"
             );
         }
     }
@@ -729,7 +729,7 @@ impl Store {
 impl Layers {
     /// Seals the current gather so that it will be stored. No other gather may be in the process of being stored.
     fn seal(&mut self) {
-        assert!(self.storing.is_none(), "two gathers at once");
+        assert!(self.storing.is_none(), "a write buffer is already being flushed");
         // After an idle time the memory is freed. Under load the next gather gets its capacity at once, so that it need
         // not grow step by step.
         let next = if self.is_quiet {

@@ -108,7 +108,7 @@ impl Verifier {
         let builder = std::thread::Builder::new().name("verifier".into());
         let thread = builder.spawn(move || verifier.run()).map_err(|source| {
             StorageError::file(
-                "cannot start the thread that verifies",
+                "cannot start the verification thread for",
                 &self.0.paths.root,
                 source,
             )
@@ -154,7 +154,7 @@ impl Verifier {
     fn pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
         let found = [Database::State, Database::Wal].map(|database| {
             let found = self.damage_in(database, pause).inspect_err(|error| {
-                tracing::warn!(%error, "the tables could not be verified; this is tried again in a minute");
+                tracing::warn!(%error, "failed to verify tables; retrying in a minute");
             });
             found.ok().map(|found| self.record(database, found))
         });
@@ -211,7 +211,7 @@ impl Verifier {
         };
         for damage in found.iter().filter(|damage| !known.contains(damage)) {
             tracing::error!(
-                "a file of this node is damaged: {damage}; `rnacos cluster status` says what to do"
+                "detected a corrupt data file: {damage}; run `rnacos cluster status` for recovery steps"
             );
         }
         *known = found;
@@ -234,7 +234,7 @@ impl Drop for Verifying {
         self.verifier.progress().is_closing = true;
         self.verifier.0.changed.notify_all();
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("the thread that verifies the tables panicked: report this");
+            tracing::error!("the table verification thread panicked: please report this bug");
         }
     }
 }

@@ -49,7 +49,7 @@ impl WatermarkFile {
     /// The file cannot be read or is damaged.
     pub fn load(&self) -> Result<Option<Watermark>, StorageError> {
         let damaged = || {
-            let source = io::Error::new(io::ErrorKind::InvalidData, "the file is damaged");
+            let source = io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt");
             StorageError::file("cannot read", &self.0, source)
         };
         dir::read(&self.0)?

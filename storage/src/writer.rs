@@ -115,10 +115,10 @@ pub enum Completion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotRefusal {
     /// Its contents do not match its announcement.
-    #[error("it arrived damaged: {0}")]
+    #[error("the received snapshot is corrupt: {0}")]
     Damaged(&'static str),
     /// The volume has too little space for the file and the rows that it contains.
-    #[error("the data volume has no room for it: {0}")]
+    #[error("not enough free space on the data volume for the snapshot: {0}")]
     NoRoom(NoRoom),
 }
 

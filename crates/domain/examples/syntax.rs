@@ -15,7 +15,7 @@ fn main() -> io::Result<()> {
         }
         let [format, length @ ..] = head;
         let format = Format::ALL.get(usize::from(format)).copied();
-        let format = format.ok_or_else(|| io::Error::other("there is no such format"))?;
+        let format = format.ok_or_else(|| io::Error::other("unknown format"))?;
         let mut text = Vec::new();
         let length = u32::from_be_bytes(length).into();
         texts.by_ref().take(length).read_to_end(&mut text)?;

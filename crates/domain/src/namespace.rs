@@ -49,7 +49,7 @@ pub struct NamespaceData {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum NamespaceRefusal {
     /// A namespace with this id exists already.
-    #[error("the namespace exists")]
+    #[error("the namespace already exists")]
     Exists,
     /// There is no namespace with this id.
     #[error("the namespace does not exist")]
@@ -58,7 +58,7 @@ pub enum NamespaceRefusal {
     #[error("the default namespace cannot be changed")]
     BuiltIn,
     /// The limit [`NAMESPACES_MAX`] is reached.
-    #[error("there are {NAMESPACES_MAX} namespaces already")]
+    #[error("the limit of {NAMESPACES_MAX} namespaces has been reached")]
     TooMany,
 }
 

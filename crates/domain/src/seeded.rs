@@ -164,7 +164,7 @@ pub fn in_core(config: &mut raft::Config) {
     let chosen = chosen();
     tracing::warn!(
         ?chosen,
-        "this server is built with deliberate bugs: never use it for anything but tests"
+        "this server was built with seeded bugs: use it for tests only"
     );
     config.bug = match chosen {
         Some(Bug::UnsyncedAck) => Some(raft::Bug::R2),

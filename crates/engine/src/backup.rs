@@ -79,7 +79,7 @@ pub enum BackupError {
     #[error(transparent)]
     Row(#[from] RowError),
     /// The manifest cannot be decoded by this version.
-    #[error("its manifest cannot be read: {0}")]
+    #[error("failed to read the backup manifest: {0}")]
     Manifest(#[from] serde_json::Error),
     /// A file could not be written.
     #[error("{}: {source}", path.display())]
@@ -91,8 +91,8 @@ pub enum BackupError {
     },
     /// The backup was made at a feature level that this version does not support.
     #[error(
-        "the backup was made at feature level {found}, this version of the server knows levels up to {FEATURE_LEVEL_MAX}: \
-         use version {version} or a newer one"
+        "the backup was created at feature level {found}, but this server version supports levels up to \
+         {FEATURE_LEVEL_MAX}: use version {version} or newer"
     )]
     FeatureLevel {
         /// Feature level of the backup.

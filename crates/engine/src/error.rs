@@ -19,7 +19,7 @@ pub enum Error {
         kind: &'static str,
     },
     /// A parameter cannot be converted to its type.
-    #[error("{text:?} is no {kind}")]
+    #[error("{text:?} is not a valid {kind}")]
     Unreadable {
         /// The type as the Java server names it.
         kind: &'static str,

@@ -92,8 +92,8 @@ impl OpenFiles {
             .map_or_else(|| "none".to_owned(), |limit| limit.to_string());
         let Open { http, grpc } = *self.open();
         format!(
-            "{http} HTTP and {grpc} gRPC connections are open, which is the maximum with this limit of open files \
-             ({limit}). Raise the limit: LimitNOFILE= for systemd, `ulimit -n` in a shell"
+            "{http} HTTP and {grpc} gRPC connections are open, the maximum for the open file limit ({limit}). Raise \
+             the limit: LimitNOFILE= for systemd, `ulimit -n` in a shell"
         )
     }
 

@@ -379,7 +379,7 @@ pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     let file = std::fs::File::open(path)?;
     file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(io::Error::other("it is larger than 1 MiB"));
+        return Err(io::Error::other("the file exceeds 1 MiB"));
     }
     Ok(bytes)
 }
@@ -405,9 +405,9 @@ impl Settings {
         let host = self.network.host;
         (host.is_unspecified() && matches!(self.access.applications, None | Some(Guarded::FromFirstAdministrator))).then(|| {
             format!(
-                "everybody who reaches this machine may read and change configs and services: {host} listens on all \
-                 addresses, and applications need no login. Keep the ports behind a firewall, set \
-                 RNACOS_SDK_HOST=127.0.0.1, or RNACOS_ENABLE_OPEN_API_AUTH=true"
+                "anyone who can reach this machine can read and change configs and services: {host} listens on all \
+                 interfaces, and client authentication is disabled. Keep the ports behind a firewall, or set \
+                 RNACOS_SDK_HOST=127.0.0.1 or RNACOS_ENABLE_OPEN_API_AUTH=true"
             )
         })
     }

@@ -31,7 +31,7 @@ const FLUSH_WAIT: Duration = Duration::from_millis(500);
 pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     let text = filter;
     let filter = EnvFilter::try_new(with_defaults(filter))
-        .map_err(|error| format!("log filter {filter:?}: {error}"))?;
+        .map_err(|error| format!("invalid log filter {filter:?}: {error}"))?;
     let (writer, guard) = writer(io::stderr());
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -104,7 +104,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     let level = level.trim().to_ascii_lowercase();
     if !["trace", "debug", "info", "warn", "error", "off"].contains(&level.as_str()) {
         return Err(format!(
-            "{level:?} is not a log level: TRACE, DEBUG, INFO, WARN, ERROR or OFF"
+            "invalid log level {level:?}: expected TRACE, DEBUG, INFO, WARN, ERROR or OFF"
         ));
     }
     let name = name.trim();
@@ -119,7 +119,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
         None => {
             let names: Vec<_> = LOGGERS.iter().map(|(name, _)| *name).collect();
             return Err(format!(
-                "there is no logger {name:?}: {}, or a module such as rnacos::http",
+                "unknown logger {name:?}: expected {}, or a module such as rnacos::http",
                 names.join(", ")
             ));
         }
@@ -134,7 +134,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
         changed.insert((*module).to_owned(), level.clone());
     }
     if changed.len() > LEVELS_MAX {
-        return Err(format!("the levels of {LEVELS_MAX} modules are changed already"));
+        return Err(format!("cannot override the log level of more than {LEVELS_MAX} modules"));
     }
     let set = changed.iter().map(|(module, level)| format!("{module}={level}"));
     let text = set.fold(levels.text.clone(), |text, one| format!("{text},{one}"));
@@ -142,7 +142,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     (levels.reload)(filter).map_err(|error| error.to_string())?;
     limit_libraries();
     levels.set = changed;
-    tracing::warn!(name, level, "the level of a logger was changed on this node");
+    tracing::warn!(name, level, "changed log level on this node");
     Ok(())
 }
 
@@ -312,7 +312,7 @@ fn drain(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
         let dropped = DROPPED.load(Ordering::Relaxed);
         if dropped != reported {
             let note = format!(
-                "(the log sink was too slow: {} lines dropped)\n",
+                "(the log sink was too slow; dropped lines: {})\n",
                 dropped - reported
             );
             reported = dropped;

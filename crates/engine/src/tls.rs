@@ -139,7 +139,7 @@ impl Tls {
     pub fn load_or_kept(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
             let contents = kept::load(&copy(folder?, name), files)?;
-            error!("TLS files cannot be used, so the node uses its copy of the previous ones: {why}");
+            error!("failed to load the TLS files; using the saved copy of the previous ones: {why}");
             Some(contents)
         };
         let pair = vec![files.certificates.clone(), files.key.clone()];

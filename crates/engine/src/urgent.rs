@@ -59,7 +59,7 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
             .name("urgent".to_owned())
             .spawn(stand_by)
         {
-            tracing::warn!(%error, "a thread cannot be started: a flood of requests may cause an election");
+            tracing::warn!(%error, "failed to start a standby thread: a flood of requests may cause a leader election");
         }
     });
     poll_fn(|cx| {

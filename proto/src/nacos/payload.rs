@@ -35,10 +35,10 @@ pub struct Payload {
 #[derive(Debug, thiserror::Error)]
 pub enum PayloadError {
     /// The bytes are not protobuf, or are incomplete.
-    #[error("not a Nacos payload: {0}")]
+    #[error("invalid Nacos payload: {0}")]
     Protobuf(#[from] prost::DecodeError),
     /// The announced length of a field exceeds the rest of the message.
-    #[error("not a Nacos payload: a field of {length} bytes where {left} are left")]
+    #[error("invalid Nacos payload: field length {length} exceeds the remaining length {left}")]
     BrokenOff {
         /// Announced length.
         length: u64,
@@ -46,10 +46,10 @@ pub enum PayloadError {
         left: usize,
     },
     /// The type, the address or a header is not UTF-8.
-    #[error("not a Nacos payload: its type, address or a header is not UTF-8")]
+    #[error("invalid Nacos payload: the type, address or a header is not valid UTF-8")]
     NotText,
     /// There are more than [`HEADERS_MAX`] headers.
-    #[error("a payload with more than {HEADERS_MAX} headers")]
+    #[error("the payload has more than {HEADERS_MAX} headers")]
     TooManyHeaders,
 }
 
@@ -60,7 +60,7 @@ pub enum ReadError {
     #[error("the body is not a JSON object")]
     NoObject,
     /// The JSON is incomplete or malformed, or a field has a value that cannot be converted to its type.
-    #[error("the body is not the JSON expected: {0}")]
+    #[error("invalid JSON body: {0}")]
     Json(#[from] serde_json::Error),
 }
 
@@ -331,7 +331,7 @@ fn encode_as<M: Message>(
     let left_out = ready.map_or(0, |ready| ready.json.map_or(ready.json_bytes, |_| 0));
     let mut buffer = Vec::with_capacity(gap + message.json_size() + ready_bytes - left_out);
     buffer.resize(gap, 0);
-    serde_json::to_writer(&mut buffer, message).expect("messages are plain values and a Vec takes all");
+    serde_json::to_writer(&mut buffer, message).expect("messages are plain values, and writing to a Vec cannot fail");
     if let Some(Ready { name, json, .. }) = ready {
         let brace = buffer.pop();
         assert!(

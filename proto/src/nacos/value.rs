@@ -191,7 +191,7 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a whole number in range")
+        f.write_str("an integer in range")
     }
     fn visit_i64<E: de::Error>(self, value: i64) -> Result<(), E> {
         *self.0 =

@@ -62,15 +62,15 @@ impl Chain {
         }
         let (entry, length) = codec::decode(value).map_err(|error| format!("entry {key}: {error}"))?;
         if entry.id.index != expected || length != value.len() {
-            return Err(format!("entry {key} holds another entry's bytes"));
+            return Err(format!("entry {key} contains the data of another entry"));
         }
         if entry.previous != self.last.checksum || entry.id.term < self.last.id.term {
-            return Err(format!("entry {key} is not linked to the one before it"));
+            return Err(format!("entry {key} does not continue the checksum chain of the previous entry"));
         }
         if entry.kind == EntryKind::Configuration {
             let configuration = Configuration::decode(&entry.payload);
             let configuration = configuration
-                .map_err(|error| format!("entry {key} holds an unreadable membership: {error}"))?;
+                .map_err(|error| format!("entry {key} contains an invalid membership: {error}"))?;
             self.memberships.push((entry.id.index, configuration));
         }
         if self.terms.last().is_none_or(|(_, term)| *term != entry.id.term) {

@@ -83,7 +83,7 @@ impl Opening {
         let (wal, (hard, base)) = match (found, &damage) {
             (Ok(Some(found)), _) => found,
             (Ok(None), _) => {
-                return self.replace_log("its hard state or base is missing or damaged".to_owned());
+                return self.replace_log("the hard state or base record is missing or corrupt".to_owned());
             }
             (Err(error), Some(damage)) if !error.is_of_system() => return self.replace_log(damage.clone()),
             (Err(error), _) => return Err(error.into()),
@@ -126,14 +126,14 @@ impl Opening {
         let wal = self.folder.paths.wal();
         let scan = journal::scan_folder(&wal, Database::Wal)?;
         if !scan.missing.is_empty() {
-            self.refuse_lone_damaged(&format!("the log is damaged: {}", scan.describe()))?;
+            self.refuse_lone_damaged(&format!("the log is corrupt: {}", scan.describe()))?;
         }
         if scan.is_damaged() {
-            self.suspect(format!("the log is damaged: {}", scan.describe()))?;
+            self.suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
             // A crash can damage the log or the mark, but not both. So one of them was damaged in another way.
-            self.suspect("a slot of the mark and the end of the log are both unreadable".to_owned())?;
+            self.suspect("a slot of the mark file and the end of the log are both unreadable".to_owned())?;
         }
         self.refuse_lone()?;
         self.apply_cuts(&scan)?;
@@ -169,7 +169,7 @@ impl Opening {
     }
 
     fn replace_log(&mut self, reason: String) -> Result<Log, OpenError> {
-        let text = format!("the log cannot be used: {reason}");
+        let text = format!("the log is unusable: {reason}");
         self.refuse_lone_damaged(&text)?;
         self.suspect(text)?;
         let path = self.folder.paths.wal();
@@ -220,7 +220,7 @@ impl Opening {
         let Some(reason) = &log.chain.broken else {
             return Ok(());
         };
-        let text = format!("the log is not whole: {reason}");
+        let text = format!("the log is incomplete: {reason}");
         if log.damage.is_some() {
             self.refuse_lone_damaged(&text)?;
         }
@@ -249,7 +249,8 @@ impl Opening {
         }
         let end = log.last().id;
         self.suspect(format!(
-            "the log was synced up to entry {} of term {} and now ends at entry {} of term {} without it",
+            "the log was synced up to entry {} of term {}, but that entry is missing and the log now ends at entry \
+             {} of term {}",
             synced.id.index, synced.id.term, end.index, end.term
         ))
     }

@@ -38,8 +38,8 @@ impl Opening {
         let opened = Tables::open(&self.folder.context(self.room.clone()));
         match opened.and_then(|tables| tables.map(|it| it.installing().map(|_| it)).transpose()) {
             Ok(Some(tables)) => Ok(Ok(tables)),
-            Ok(None) => Ok(Err("their applied point is damaged".to_owned())),
-            Err(StorageError::StateRecord { what }) => Ok(Err(format!("their {what} marker is damaged"))),
+            Ok(None) => Ok(Err("the applied index record is corrupt".to_owned())),
+            Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} marker is corrupt"))),
             Err(error) if error.is_of_system() => Err(error.into()),
             Err(error) => match survey.verify()?.join("; ") {
                 damage if damage.is_empty() => Err(error.into()),
@@ -87,7 +87,7 @@ impl Opening {
     /// leader must send everything again.
     fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
         if !self.can_rebuild(log)? {
-            let text = format!("the state tables cannot be used ({reason}) and no snapshot replaces them");
+            let text = format!("the state tables are unusable ({reason}), and no snapshot is available to rebuild them");
             self.refuse_lone_damaged(&text)?;
             self.suspect(text)?;
             log.restart_at(LogBase::default(), self.newest_membership());
@@ -123,7 +123,7 @@ impl Opening {
                 self.findings.push(Finding::StateInstalled(installed.id.index));
                 Ok(tables)
             }
-            _ => self.give_up_state(log, tables, "the snapshot they were being replaced by is gone"),
+            _ => self.give_up_state(log, tables, "the snapshot that was being installed is missing"),
         }
     }
 
@@ -143,10 +143,10 @@ impl Opening {
             Some(found) if found == applied => Ok(tables),
             Some(_) => {
                 self.suspect(format!(
-                    "entry {} of the log is not the one applied",
+                    "log entry {} differs from the entry that was applied",
                     applied.id.index
                 ))?;
-                let tables = self.give_up_state(log, tables, "they hold another history than the log")?;
+                let tables = self.give_up_state(log, tables, "they have diverged from the log")?;
                 if tables.applied().id.index < log.base.base.id.index {
                     return self.catch_up_state(log, tables);
                 }
@@ -155,7 +155,7 @@ impl Opening {
             None => {
                 // The tables contain entries that are missing at the end of the log.
                 self.suspect(format!(
-                    "the log ends at {} and the state tables are at {}",
+                    "the log ends at entry {}, but the state tables are at entry {}",
                     log.last().id.index,
                     applied.id.index
                 ))?;
@@ -180,7 +180,7 @@ impl Opening {
         }
         let applied = tables.applied();
         self.suspect(format!(
-            "the log starts after {} and the state tables are at {}, with no snapshot in between",
+            "the log starts after entry {}, but the state tables are at entry {}, and no snapshot covers the gap",
             log.base.base.id.index, applied.id.index
         ))?;
         tables.sync()?;

@@ -122,17 +122,17 @@ impl fmt::Display for Inspection {
         match &self.format {
             Some(format) => writeln!(
                 f,
-                "folder: format {}, node {}, cluster {}",
+                "data directory: format {}, node {}, cluster {}",
                 format.version, format.node_id, format.cluster_id
             )?,
-            None => writeln!(f, "folder: the FORMAT file is missing or damaged")?,
+            None => writeln!(f, "data directory: the FORMAT file is missing or corrupt")?,
         }
         match &self.slots {
-            Slots::Missing => writeln!(f, "mark: missing; votes and acknowledgements are forgotten")?,
+            Slots::Missing => writeln!(f, "mark: missing; the record of votes and acknowledgements is lost")?,
             Slots::Lost => {
                 writeln!(
                     f,
-                    "mark: both slots unreadable; votes and acknowledgements are forgotten"
+                    "mark: both slots unreadable; the record of votes and acknowledgements is lost"
                 )?;
             }
             Slots::Read { mark, one_bad, .. } => fmt_mark(f, mark, *one_bad)?,
@@ -149,7 +149,7 @@ impl fmt::Display for Inspection {
         };
         writeln!(f, "members: {}{alone}", members.join(", "))?;
         if let Some(last) = self.journal_last {
-            writeln!(f, "log: its journals hold entries up to {last}")?;
+            writeln!(f, "log: the journals contain entries up to {last}")?;
             // After a snapshot, the journals may have only older entries.
             if let Slots::Read { mark, .. } = &self.slots
                 && last < mark.synced.id.index
@@ -157,7 +157,7 @@ impl fmt::Display for Inspection {
             {
                 writeln!(
                     f,
-                    "log: SUSPECT: later entries were acknowledged, and are missing"
+                    "log: SUSPECT: later entries were acknowledged but are missing"
                 )?;
             }
         }
@@ -165,7 +165,7 @@ impl fmt::Display for Inspection {
         fmt_scan(f, "state", &self.state)?;
         writeln!(
             f,
-            "files: {} tables and snapshots were compared with their checksums",
+            "files: table and snapshot checksums verified: {}",
             self.verified
         )?;
         for damage in &self.damage {
@@ -174,15 +174,15 @@ impl fmt::Display for Inspection {
         if self.is_state_unreadable && self.lone {
             writeln!(
                 f,
-                "state: none of it can be read without these files; unless a start rebuilds it from the log, accepting the \
-                 loss gives up ALL configs, users and permissions: restore a backup instead"
+                "state: unreadable without these files; unless the next start rebuilds it from the log, accepting \
+                 the loss discards ALL configs, users and permissions: restore a backup instead"
             )?;
         }
         if !self.aside.is_empty() {
-            writeln!(f, "aside: {}", self.aside.join(", "))?;
+            writeln!(f, "quarantine: {}", self.aside.join(", "))?;
         }
         for log in &self.quarantined_logs {
-            writeln!(f, "aside: {log}")?;
+            writeln!(f, "quarantine: {log}")?;
         }
         Ok(())
     }
@@ -197,26 +197,26 @@ fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Resu
     if let Some(since) = mark.suspicion {
         write!(
             f,
-            "; SUSPECT since boot {since}: what was acknowledged may be missing"
+            "; SUSPECT since boot {since}: acknowledged entries may be missing"
         )?;
     }
     writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })
 }
 
 fn fmt_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &FolderScan) -> fmt::Result {
-    writeln!(f, "{name}: {} intact batches in its journals", scan.batches)?;
+    writeln!(f, "{name}: intact journal batches: {}", scan.batches)?;
     for cut in &scan.torn {
         let bytes = cut.ends_at.saturating_sub(cut.offset);
         writeln!(
             f,
-            "{name}: {} ends in an unfinished write of {bytes} bytes; it is cut at the next start",
+            "{name}: {} ends with an incomplete {bytes}-byte write, which will be truncated at the next start",
             cut.path.display()
         )?;
     }
     if scan.is_damaged() {
         writeln!(
             f,
-            "{name}: DAMAGED: {}; everything behind the damage would be lost",
+            "{name}: DAMAGED: {}; everything after the damage would be lost",
             scan.describe()
         )?;
     }

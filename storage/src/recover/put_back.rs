@@ -92,9 +92,9 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String], layout: StateLayout) -
 fn refuse_damaged(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
     let survey = Survey::with_ends(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {
-        false => (survey.damage, "it cannot be opened"),
+        false => (survey.damage, "the database cannot be opened"),
         true if is_named => return Ok(()),
-        true => (survey.verify()?, "name it to put it back all the same"),
+        true => (survey.verify()?, "specify it by name to restore it anyway"),
     };
     match damage.is_empty() {
         true => Ok(()),
@@ -133,7 +133,7 @@ fn choose(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, O
     };
     let chosen: Vec<_> = KINDS.into_iter().filter_map(newest).collect();
     if chosen.is_empty() {
-        return Err(lacks("log and no state".to_owned()));
+        return Err(lacks("log or state".to_owned()));
     }
     Ok(chosen)
 }
@@ -150,20 +150,21 @@ pub(super) fn names(paths: &Paths) -> Result<Vec<String>, StorageError> {
 impl fmt::Display for PutBack {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (from, to) in &self.moves {
-            writeln!(f, "{} was moved to {}", from.display(), to.display())?;
+            writeln!(f, "moved {} to {}", from.display(), to.display())?;
         }
         write!(f, "{}", self.recovery)?;
         if self.is_stranger {
             write!(
                 f,
-                "\nthis log is from before the node was made anew, so the node has no vote in it; run `rnacos recover \
-                 force-single` before you start it"
+                "\nthis log belongs to an earlier incarnation of the node, so the node is not a voter in it; run \
+                 `rnacos recover force-single` before you start the node"
             )?;
         } else if self.is_suspect {
             write!(
                 f,
-                "\nthis node counts again when a leader has seen it catch up; if too few other members count for an \
-                 election, put their data back too, and run `rnacos recover accept-loss` on each of them"
+                "\nthis node counts toward a quorum again once it has caught up with a leader; if too few other \
+                 members can vote to elect one, restore their quarantined data too, and run `rnacos recover \
+                 accept-loss` on each of them"
             )?;
         }
         Ok(())

@@ -29,7 +29,7 @@ pub struct QuarantinedLog {
 
 impl std::fmt::Display for QuarantinedLog {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "the log {} reaches entry {}", self.path, self.last.index)?;
+        write!(f, "the log {} ends at entry {}", self.path, self.last.index)?;
         match self.last.term {
             Term(0) => Ok(()),
             term => write!(f, " of term {term}"),
@@ -99,7 +99,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     let folder = Folder::open(dir)?;
     let other = open_other(&folder, source).map_err(unusable)?;
     let Some((_, base)) = other.records()? else {
-        return Err(unusable("its first record is missing or damaged".to_owned()));
+        return Err(unusable("its first record is missing or corrupt".to_owned()));
     };
     let opened = folder.start(super::options(layout))?;
     let (own, last) = (&opened.writer.state, opened.recovered.last);
@@ -111,7 +111,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     }
     if joint > last.index {
         return Err(unusable(format!(
-            "it begins after entry {joint}, and the log of this node ends at entry {}",
+            "it starts after entry {joint}, but the log of this node ends at entry {}",
             last.index
         )));
     }
@@ -125,7 +125,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
         .is_none_or(|(point, first)| first.previous != point.checksum)
     {
         return Err(unusable(format!(
-            "its entry {joint} is not that of this node, so it has another history"
+            "its entry {joint} differs from that of this node, so the two logs have diverged"
         )));
     }
     own.wal.commit(&WalChange {
@@ -144,7 +144,7 @@ fn open_other(folder: &Folder, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
     // Opening would create an empty database.
     if !source.join("keyspaces").is_dir() {
-        return Err("there is no log at this path".to_owned());
+        return Err("no log found at this path".to_owned());
     }
     let damage = Survey::with_ends(source, Database::Wal).map_err(text)?.damage;
     let scan = journal::scan_folder(source, Database::Wal).map_err(text)?;

@@ -26,7 +26,7 @@ const VERSION: u32 = 1;
 #[derive(Debug, thiserror::Error)]
 pub enum StreamError {
     /// The data are damaged.
-    #[error("the snapshot is damaged: {0}")]
+    #[error("the snapshot is corrupt: {0}")]
     Damaged(&'static str),
     /// Reading failed.
     #[error(transparent)]
@@ -70,24 +70,24 @@ impl<R: Read> SnapshotStream<R> {
         let mut header = this.read(8 + 4 + 20 + 4)?;
         let mut fields = Fields(&header);
         if fields.bytes(8) != Some(MAGIC) {
-            return Err(StreamError::Damaged("it does not start as one"));
+            return Err(StreamError::Damaged("invalid file header"));
         }
         if fields.u32() != VERSION {
-            return Err(StreamError::Damaged("its version is not known"));
+            return Err(StreamError::Damaged("unknown format version"));
         }
         this.point = take_base(&mut fields);
         let length = fields.u32() as usize;
         if length > MEMBERSHIP_BYTES_MAX {
-            return Err(StreamError::Damaged("its membership is too long"));
+            return Err(StreamError::Damaged("the membership is too long"));
         }
         let membership = this.read(length)?;
         header.extend_from_slice(&membership);
         let crc = Fields(&this.read(4)?).u32();
         if crc32fast::hash(&header) != crc {
-            return Err(StreamError::Damaged("the checksum of its header does not fit"));
+            return Err(StreamError::Damaged("header checksum mismatch"));
         }
         this.configuration = Configuration::decode(&membership)
-            .map_err(|_| StreamError::Damaged("its membership cannot be read"))?;
+            .map_err(|_| StreamError::Damaged("invalid membership"))?;
         this.chain = crc;
         Ok(this)
     }
@@ -104,7 +104,7 @@ impl<R: Read> SnapshotStream<R> {
 
     fn read(&mut self, length: usize) -> Result<Vec<u8>, StreamError> {
         if length as u64 > self.left {
-            return Err(StreamError::Damaged("it is cut off"));
+            return Err(StreamError::Damaged("the data is truncated"));
         }
         let mut bytes = vec![0; length];
         self.reader.read_exact(&mut bytes)?;
@@ -124,7 +124,7 @@ impl<R: Read> SnapshotStream<R> {
         let crc = Fields(&self.read(4)?).u32();
         let block = self.read(length as usize)?;
         if block_crc(self.chain, &block) != crc {
-            return Err(StreamError::Damaged("the checksum of a block does not fit"));
+            return Err(StreamError::Damaged("block checksum mismatch"));
         }
         self.chain = crc;
         self.block = block.into();
@@ -136,10 +136,10 @@ impl<R: Read> SnapshotStream<R> {
         let mut fields = Fields(&trailer);
         let rows = fields.u64();
         if fields.bytes(8) != Some(END) || fields.u32() != trailer_crc(self.chain, rows) {
-            return Err(StreamError::Damaged("its trailer does not fit"));
+            return Err(StreamError::Damaged("the trailer does not match the data"));
         }
         if rows != self.rows || self.left != 0 {
-            return Err(StreamError::Damaged("rows are missing, or bytes follow its end"));
+            return Err(StreamError::Damaged("missing rows or trailing bytes"));
         }
         self.finished = true;
         Ok(())
@@ -157,13 +157,13 @@ impl<R: Read> SnapshotStream<R> {
         let value_length = fields.u32() as usize;
         let end = 8usize.saturating_add(key_length).saturating_add(value_length);
         if end > self.block.len() {
-            return Err(StreamError::Damaged("a row leaves its block"));
+            return Err(StreamError::Damaged("a row extends beyond its block"));
         }
         let key = self.block.slice(8..8 + key_length);
         let value = self.block.slice(8 + key_length..end);
         self.block = self.block.slice(end..);
         if !is_user_key(&key) || key <= self.last_key {
-            return Err(StreamError::Damaged("its rows are not in order"));
+            return Err(StreamError::Damaged("rows are out of order"));
         }
         self.last_key = key.clone();
         self.rows += 1;

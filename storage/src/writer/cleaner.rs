@@ -66,7 +66,7 @@ impl Drop for Cleaner {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {
-            tracing::warn!(%error, "old tables of the log could not be deleted; the next start deletes them");
+            tracing::warn!(%error, "failed to delete old log tables; they will be deleted at the next start");
         }
     }
 }

@@ -67,7 +67,7 @@ impl Fold {
             self.append(entry, state);
         }
         if let Some(hard) = persist.hard_state {
-            assert!(hard.term >= self.hard.term, "the term goes back");
+            assert!(hard.term >= self.hard.term, "the term decreased");
             if hard.term == self.hard.term && self.hard.vote.is_some() {
                 assert!(hard.vote == self.hard.vote, "a second vote in term {}", hard.term);
             }
@@ -115,7 +115,7 @@ impl Fold {
             // The new entries are all removed, so the last remaining entry is in the durable log.
             None => match state.wal.entry(stays)? {
                 Some(entry) => base_of(&entry),
-                None => panic!("entry {stays} is not in the log that is cut after it"),
+                None => panic!("entry {stays} is not in the log, which is being truncated after it"),
             },
         };
         if self.entries.is_empty() {
@@ -143,13 +143,13 @@ impl Fold {
         );
         assert!(
             entry.previous == self.last.checksum,
-            "entry {} is not linked",
+            "entry {} does not continue the checksum chain",
             entry.id.index
         );
         assert!(entry.is_intact(), "entry {} is not intact", entry.id.index);
         if entry.kind == EntryKind::Configuration {
             let Ok(configuration) = raft::Configuration::decode(&entry.payload) else {
-                panic!("entry {} holds an unreadable membership", entry.id.index)
+                panic!("entry {} contains an invalid membership", entry.id.index)
             };
             self.memberships(state).push((entry.id.index, configuration));
         }
@@ -175,7 +175,7 @@ impl Fold {
         let applied = state.tables.durable().id.index;
         assert!(
             applied >= base.id.index,
-            "the log is cut at {} above the rows at {applied}",
+            "log compaction at {} is beyond the applied index {applied}",
             base.id.index
         );
         while self

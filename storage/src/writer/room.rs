@@ -75,7 +75,7 @@ impl Writer<'_> {
         }
         tracing::warn!(
             folder = %self.folder().display(),
-            "the data volume has filled up during a write of the log: the write is repeated when there is room"
+            "the data volume filled up during a log write; will retry when space is available"
         );
         self.say_space();
         self.state.wal.reopen(false, &self.state.faults)?;
@@ -132,21 +132,21 @@ fn log_space(folder: &Path, space: &SpaceWatch) {
         Space::Ample => tracing::info!(
             %folder,
             free_bytes,
-            "the data volume has room again: writes are taken"
+            "the data volume has enough free space again: accepting writes"
         ),
         Space::Low => tracing::warn!(
             %folder,
             free_bytes,
             needed_bytes,
-            "the data volume is nearly full: writes are refused, reads and deletes go on; delete configs that are not \
-             needed, remove other files from the volume, or make it larger"
+            "the data volume is nearly full: writes are rejected, reads and deletes still work; delete unused \
+             configs, remove other files from the volume, or expand it"
         ),
         Space::Critical => tracing::error!(
             %folder,
             free_bytes,
             needed_bytes,
-            "the data volume is full, or has no free inodes: writes and deletes are refused, reads go on; remove other \
-             files from the volume, or make it larger"
+            "the data volume is full or has no free inodes: writes and deletes are rejected, reads still work; \
+             remove other files from the volume, or expand it"
         ),
     }
 }

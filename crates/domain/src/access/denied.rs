@@ -10,11 +10,12 @@ pub enum Denied {
     NoUser,
     /// The cluster has no administrator yet, so nobody can log in.
     #[error(
-        "there is no administrator yet: create one on the first page of the web console, or set RNACOS_INIT_ADMIN_PASSWORD"
+        "no administrator exists yet: create one on the setup page of the web console, or set \
+         RNACOS_INIT_ADMIN_PASSWORD"
     )]
     NoAdministrator,
     /// The token is what a login without a valid password gives while applications need no login.
-    #[error("user or password were wrong at the login: log in again!")]
+    #[error("login failed because of an incorrect username or password: log in again!")]
     NotLoggedIn,
     /// The token is not valid.
     #[error(transparent)]
@@ -26,22 +27,22 @@ pub enum Denied {
     #[error("too many failed logins: try again in a minute")]
     TooManyFailures,
     /// An administrator has locked the user.
-    #[error("the user is locked: ask an administrator")]
+    #[error("the user is locked: contact an administrator")]
     Locked,
     /// An account of the company has the name of another user.
-    #[error("another user has the name of your account: an administrator can link them")]
+    #[error("another user has the same name as your external account: ask an administrator to link them")]
     NameTaken,
     /// The directory or provider of the company does not answer.
-    #[error("the company's directory of accounts does not answer: try again later")]
+    #[error("the LDAP server or identity provider is not responding: try again later")]
     CompanySilent,
     /// People must log in with accounts of the company, and the user has a password here.
-    #[error("passwords of this server are only for applications: log in with your company account")]
+    #[error("local passwords are for applications only: log in with your SSO or LDAP account")]
     OnlyForApplications,
     /// What an account of the company may do has changed, and cannot be stored now.
-    #[error("the cluster cannot store your login now: try again later")]
+    #[error("the cluster cannot store your login right now: try again later")]
     NotStored,
     /// The node is starting and has not loaded the users yet.
-    #[error("server is STARTING now: it does not know the users yet, please try again later!")]
+    #[error("server is STARTING now: users are not loaded yet, please try again later!")]
     Starting,
 }
 

@@ -164,31 +164,31 @@ pub enum Edit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DirectoryRefusal {
     /// The user, binding or secret already exists.
-    #[error("it exists already")]
+    #[error("the user, role assignment, API token or signing secret already exists")]
     Exists,
     /// There is no such user.
-    #[error("there is no such user")]
+    #[error("user not found")]
     NoUser,
     /// There is no such role.
-    #[error("there is no such role")]
+    #[error("role not found")]
     NoRole,
     /// The cluster already has, or has had, an administrator.
-    #[error("there is an administrator already")]
+    #[error("an administrator already exists")]
     Begun,
     /// The cluster would be left without an administrator.
-    #[error("the last administrator stays")]
+    #[error("cannot remove the last administrator")]
     LastAdministrator,
     /// The limit [`ENTRIES_MAX`] is reached.
-    #[error("there are too many")]
+    #[error("too many users, roles, permissions or API tokens")]
     TooMany,
     /// The user is locked.
     #[error("the user is locked")]
     Locked,
     /// Another user has the name, in any case of its letters.
-    #[error("another user has this name")]
+    #[error("the username is already in use")]
     NameTaken,
     /// The cluster has no administrator yet.
-    #[error("the first administrator must have a password here")]
+    #[error("the first administrator must have a local password")]
     NotBegun,
 }
 

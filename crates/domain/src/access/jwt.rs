@@ -62,7 +62,7 @@ impl<'t> Jwt<'t> {
 /// Makes a token. `sign` returns the signature of a text by this algorithm.
 pub(super) fn encode(algorithm: &str, claims: &impl Serialize, sign: impl Fn(&[u8]) -> Vec<u8>) -> String {
     let header = format!(r#"{{"typ":"JWT","alg":"{algorithm}"}}"#);
-    let claims = serde_json::to_string(claims).expect("texts and numbers can be written as JSON");
+    let claims = serde_json::to_string(claims).expect("strings and numbers always serialize to JSON");
     let signed = [header, claims]
         .map(|part| URL_SAFE_NO_PAD.encode(part))
         .join(".");

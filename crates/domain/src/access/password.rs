@@ -47,13 +47,13 @@ pub enum PasswordError {
     #[error("the password is shorter than {LENGTH_MIN} characters")]
     TooShort,
     /// It is a well-known password.
-    #[error("the password is one of those that are tried first")]
+    #[error("the password is too common")]
     WellKnown,
     /// It is not a usable hash.
-    #[error("the hash of the password is not a bcrypt hash with a cost up to {IMPORTED_COST_MAX}")]
+    #[error("the password hash must be a bcrypt hash with a cost of at most {IMPORTED_COST_MAX}")]
     Hash,
     /// The operating system returned no random numbers.
-    #[error("the system has no random numbers for a new hash")]
+    #[error("failed to get random bytes from the system to hash the password")]
     NoRandom,
 }
 

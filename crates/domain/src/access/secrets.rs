@@ -129,7 +129,7 @@ impl std::fmt::Debug for TokenSecrets {
         let (set, former) = (self.set.len(), self.former.len());
         write!(
             f,
-            "{set} secrets in settings and {former} former ones of cluster {}",
+            "{set} configured and {former} previous secrets of cluster {}",
             self.cluster
         )
     }
@@ -140,7 +140,7 @@ impl std::fmt::Debug for SecretsChange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
-            "{} secrets in settings of cluster {}",
+            "{} configured secrets of cluster {}",
             self.set.len(),
             self.cluster
         )

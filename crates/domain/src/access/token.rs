@@ -62,14 +62,15 @@ pub enum TokenError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// It is not valid base64.
-    #[error("the secret is not base64 text (make one with: openssl rand -base64 32)")]
+    #[error("the secret is not valid base64 (generate one with: openssl rand -base64 32)")]
     Encoding,
     /// It is too short and could be guessed.
-    #[error("the secret is shorter than {SECRET_BYTES_MIN} bytes (make one with: openssl rand -base64 32)")]
+    #[error("the secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)")]
     Short,
     /// It is publicly known.
     #[error(
-        "the secret is one from the documentation of Nacos: anybody can sign tokens with it (make one with: openssl rand -base64 32)"
+        "the secret is published in the Nacos documentation, so anyone can sign tokens with it (generate one with: \
+         openssl rand -base64 32)"
     )]
     WellKnown,
 }

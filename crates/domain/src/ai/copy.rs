@@ -75,13 +75,13 @@ impl VersionCopy {
     /// The reason why this registry cannot store it.
     pub fn check(&self) -> Result<(), String> {
         if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
-            return Err("its version is not a semantic version, such as 1.0.0".to_owned());
+            return Err("the version is not a semantic version such as 1.0.0".to_owned());
         }
         let description = (self.kind == Kind::Prompt).then_some(&*self.settings.description);
         let mut texts = [&*self.author, &self.message].into_iter().chain(description);
         if texts.any(|text| text.chars().count() > TEXT_MAX) {
             return Err(format!(
-                "its author, message and description can have {TEXT_MAX} characters"
+                "the author, message and description must each have at most {TEXT_MAX} characters"
             ));
         }
         check_tags(&self.settings.tags).map_err(|refusal| refusal.to_string())?;
@@ -89,14 +89,14 @@ impl VersionCopy {
             Kind::Prompt => match Prompt::read(&self.content) {
                 Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
                 Ok(_) => Err(format!(
-                    "its template has more than {} KiB",
+                    "the template exceeds {} KiB",
                     TEMPLATE_BYTES_MAX >> 10
                 )),
-                Err(error) => Err(format!("its content is not that of a prompt: {error}")),
+                Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
             Kind::Skill => match Skill::of_packed(&self.content) {
                 Ok(skill) if skill.name == self.name => Ok(()),
-                Ok(skill) => Err(format!("its SKILL.md has the name {}", skill.name)),
+                Ok(skill) => Err(format!("SKILL.md declares a different name: {}", skill.name)),
                 Err(error) => Err(error.to_string()),
             },
         }

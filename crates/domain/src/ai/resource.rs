@@ -173,16 +173,16 @@ pub enum ResourceRefusal {
     #[error("version {0} not found")]
     NoVersion(Box<str>),
     /// There is no draft.
-    #[error("there is no draft")]
+    #[error("no draft version exists")]
     NoDraft,
     /// There is a draft already.
     #[error("version {0} is still a draft: submit or delete it first")]
     HasDraft(Box<str>),
     /// There is such a version already.
-    #[error("version {0} exists already")]
+    #[error("version {0} already exists")]
     Exists(Box<str>),
     /// The state of the version does not allow this.
-    #[error("version {version} is {}: this needs {wanted}", state.as_str())]
+    #[error("version {version} is {}: this operation requires {wanted}", state.as_str())]
     State {
         /// The version.
         version: Box<str>,
@@ -192,7 +192,7 @@ pub enum ResourceRefusal {
         wanted: &'static str,
     },
     /// A version is not written as Semantic Versioning asks.
-    #[error("version {0} is not a semantic version, such as 1.0.0")]
+    #[error("version {0} is not a semantic version such as 1.0.0")]
     Version(Box<str>),
     /// A label points to the version.
     #[error("version {0} has the label {1}: move or remove the label first")]
@@ -327,7 +327,8 @@ impl Resource {
             return Ok(());
         }
         Err(ResourceRefusal::Limit(format!(
-            "a resource can have {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep"
+            "a resource can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
+             rm` and --keep"
         )))
     }
 
@@ -504,7 +505,7 @@ impl Resource {
                 .any(|label| label.is_empty() || label.len() > NAME_BYTES_MAX)
         {
             return Err(ResourceRefusal::Limit(format!(
-                "a resource can have {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
+                "a resource can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
             )));
         }
         for version in labels.values() {
@@ -549,7 +550,7 @@ pub fn check_tags(tags: &[Box<str>]) -> Result<(), ResourceRefusal> {
         return Ok(());
     }
     Err(ResourceRefusal::Limit(format!(
-        "bizTags can have {LABELS_MAX} words of up to {NAME_BYTES_MAX} bytes"
+        "bizTags can have at most {LABELS_MAX} tags of up to {NAME_BYTES_MAX} bytes"
     )))
 }
 

@@ -64,50 +64,49 @@ impl File {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadSkill {
     /// The file cannot be read as a zip file.
-    #[error("the file is not a readable zip file: {0}")]
+    #[error("invalid zip file: {0}")]
     NoZip(String),
     /// It exceeds a limit.
-    #[error("a skill can have {FILES_MAX} files, {} MiB unpacked and {} MiB packed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
+    #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
     TooLarge,
     /// A file would lie outside of the folder, is a link, or cannot be written on every system.
     #[error(
-        "the file {0:?} is a link, lies outside of the folder, or has a name that Windows does not allow"
+        "file {0:?} is a link, is outside the skill directory, or has a name that is invalid on Windows"
     )]
     Path(String),
     /// The encoding of a file's name is unknown.
     #[error(
-        "the name of the file {0:?} is not UTF-8: pack the folder with UTF-8 names, or use `rnacos skill push`"
+        "file name {0:?} is not valid UTF-8: create the zip file with UTF-8 names, or use `rnacos skill push`"
     )]
     PathEncoding(String),
     /// There is no `SKILL.md`.
-    #[error("there is no SKILL.md in the file")]
+    #[error("the zip file contains no SKILL.md")]
     NoMain,
     /// One skill was expected.
-    #[error("the file has several skills ({0}): upload each alone, or all with upload/batch")]
+    #[error("the zip file contains multiple skills ({0}): upload them one by one, or use upload/batch")]
     Several(String),
     /// Two folders of an upload have skills of one name.
-    #[error("another folder has a skill with the name {0} too: rename one of them")]
+    #[error("two directories contain a skill named {0}: rename one of them")]
     Twice(String),
     /// `SKILL.md` has other bytes than UTF-8 in this line.
-    #[error("SKILL.md, line {0}: this is not UTF-8; save the file as UTF-8")]
+    #[error("SKILL.md, line {0}: invalid UTF-8; save the file as UTF-8")]
     Encoding(usize),
     /// `SKILL.md` has no front matter.
-    #[error("SKILL.md, line 1: the file must begin with a name and a description between two lines ---")]
+    #[error("SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)")]
     NoBlock,
     /// A line of the front matter cannot be read.
     #[error(
-        "SKILL.md, line {0}: this is not YAML; between the two lines --- write only NAME: VALUE, with quotes around a value of \
-         several lines"
+        "SKILL.md, line {0}: invalid YAML; use only NAME: VALUE between the --- lines, and quote multi-line values"
     )]
     Line(usize),
     /// The front matter lacks a field.
-    #[error("SKILL.md has no {0}: add it between the two lines --- at the beginning")]
+    #[error("SKILL.md has no {0}: add it to the front matter, between the --- lines")]
     Missing(&'static str),
     /// The name in this line cannot be used.
     #[error("SKILL.md, line {0}: {1}")]
     NameAt(usize, Box<BadSkill>),
     /// The version in a file cannot be used.
-    #[error("{place}: the version {version:?} is not a semantic version; write one such as 1.2.0")]
+    #[error("{place}: version {version:?} is not a semantic version such as 1.2.0")]
     Version {
         /// File and line.
         place: String,

@@ -140,7 +140,7 @@ impl Form {
                 match files {
                     _ if !rows.is_empty() => {}
                     0 => return Err(self.wrong("it lists no configs")),
-                    _ => return Err(self.wrong("it lists none of the files in the archive")),
+                    _ => return Err(self.wrong("none of the files in the archive are listed")),
                 }
                 Ok(Manifest::V2(rows))
             }
@@ -179,7 +179,7 @@ pub fn write_list(configs: &BTreeMap<String, About>) -> String {
 fn decode(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
     let (text, _, is_broken) = UTF_8.decode(text);
     if is_broken {
-        Err("the file is not UTF-8")
+        Err("the file is not valid UTF-8")
     } else {
         Ok(text)
     }
@@ -252,13 +252,13 @@ fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, Stri
                 depth += 1;
                 (row, name) = (BTreeMap::new(), None);
                 if depth > 3 {
-                    return Err("a config has a field that is not text".to_owned());
+                    return Err("a config has a field that is not a string".to_owned());
                 }
             }
             Event::MappingEnd | Event::SequenceEnd => {
                 if depth == 3 {
                     let (path, about) =
-                        about(std::mem::take(&mut row)).ok_or("a config has no dataId or no group")?;
+                        about(std::mem::take(&mut row)).ok_or("a config is missing its dataId or group")?;
                     let other = rows.insert(path.clone(), about.clone());
                     if other.is_some_and(|other| other != about) {
                         return Err(format!("{path} is listed twice, with different fields"));
@@ -271,7 +271,7 @@ fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, Stri
                 match name.take() {
                     None => (name, line) = (Some(value.into_owned()), span.start.line()),
                     Some(name) if is_binary => {
-                        row.insert(name, binary(&value).ok_or("a text is not base64")?);
+                        row.insert(name, binary(&value).ok_or("a value is not valid base64")?);
                     }
                     Some(name) => {
                         let is_null = style == ScalarStyle::Plain && matches!(&*value, "" | "~" | "null");
@@ -282,7 +282,7 @@ fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, Stri
                     }
                 }
             }
-            Event::Alias(_) => return Err("aliases are not read".to_owned()),
+            Event::Alias(_) => return Err("YAML aliases are not supported".to_owned()),
             _ => {}
         }
     }

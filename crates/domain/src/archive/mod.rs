@@ -111,10 +111,10 @@ impl<W: Write> Writer<W> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
     /// It is damaged or not a zip file.
-    #[error("the file is not a readable zip file: {0}")]
+    #[error("invalid zip file: {0}")]
     NoZip(String),
     /// It contains no config.
-    #[error("the file holds no configs")]
+    #[error("the file contains no configs")]
     Empty {
         /// Names of the files that the archive contains instead.
         unrecognized: Vec<String>,
@@ -264,9 +264,9 @@ impl Archive {
     /// # Errors
     /// The content is damaged, larger than `bytes_max`, or not UTF-8.
     pub fn config(&mut self, position: usize, bytes_max: usize) -> Result<(About, String), String> {
-        let (place, about) = self.configs.get(position).ok_or("there is no such entry")?;
+        let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
         let content = read(&mut self.source, *place, bytes_max as u64)?;
-        let content = String::from_utf8(content).map_err(|_| "the content is not UTF-8")?;
+        let content = String::from_utf8(content).map_err(|_| "the content is not valid UTF-8")?;
         Ok((about.clone(), content))
     }
 }
@@ -275,7 +275,7 @@ impl Archive {
 fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> Result<Vec<u8>, String> {
     let method = place
         .method
-        .ok_or("the entry is encrypted, or compressed in an unknown way")?;
+        .ok_or("the archive entry is encrypted or uses an unsupported compression method")?;
     source
         .seek(SeekFrom::Start(place.start))
         .map_err(|error| error.to_string())?;
@@ -289,12 +289,12 @@ fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> R
     };
     read.map_err(|error| error.to_string())?;
     if content.len() as u64 > bytes_max {
-        return Err(format!("the entry holds more than {bytes_max} bytes"));
+        return Err(format!("the archive entry exceeds {bytes_max} bytes"));
     }
     let mut crc32 = Crc::new();
     crc32.update(&content);
     if crc32.sum() != place.crc32 {
-        return Err("the checksum of the entry does not fit".to_owned());
+        return Err("checksum mismatch in the archive entry".to_owned());
     }
     content.shrink_to_fit();
     Ok(content)

@@ -282,7 +282,7 @@ pub enum After {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PublishRefusal {
     /// The MD5 of the existing version differs from the expected one.
-    #[error("the stored md5 is another one than expected")]
+    #[error("the stored MD5 does not match the expected MD5")]
     CasMismatch,
     /// The variant cannot be published.
     #[error(transparent)]

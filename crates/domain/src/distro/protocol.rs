@@ -143,7 +143,7 @@ impl Distro {
     pub fn new(me: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
         assert!(
             now_ms >= BEGINNING_MS,
-            "a node's time begins above the ages it is told"
+            "the node clock must start above any age that peers report"
         );
         let mut distro = Distro {
             me,

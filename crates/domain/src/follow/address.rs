@@ -11,7 +11,7 @@ pub const LOST_FROM: &str = "lost against the config here; from ";
 
 /// An address in which it is not clear where the login ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the address has an @ after its host: give user and password apart from the address")]
+#[error("the URL contains an @ after the host: specify the username and password separately")]
 pub struct UnclearAddress;
 
 /// The address that is stored for what an operator has typed. A login in it is never used, so it is dropped.

@@ -29,17 +29,17 @@ pub fn difference(
     }
     let mut reasons = both.into_iter().filter_map(|(endpoint, [there, here])| {
         let why = match (there.first(), here.first()) {
-            (Some(_), None) => "is served only there".to_owned(),
-            (None, _) => "is served only here".to_owned(),
+            (Some(_), None) => "is served only by the remote registry".to_owned(),
+            (None, _) => "is served only by the local cluster".to_owned(),
             _ if may_differ(endpoint) => return None,
             (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
                 let (there, here) = (there.instance.weight, here.instance.weight);
-                format!("has the weight {there} there and {here} here")
+                format!("has weight {there} in the remote registry and {here} in the local cluster")
             }
             (Some(there), Some(here))
                 if without_beat_times(&there.instance) != without_beat_times(&here.instance) =>
             {
-                "has other metadata there".to_owned()
+                "has different metadata in the remote registry".to_owned()
             }
             _ => return None,
         };
@@ -48,7 +48,7 @@ pub fn difference(
     let (endpoint, why) = reasons.next()?;
     Some(match reasons.count() {
         0 => format!("{endpoint} {why}"),
-        more => format!("{endpoint} {why}; {more} more differ"),
+        more => format!("{endpoint} {why} (and {more} more with differences)"),
     })
 }
 

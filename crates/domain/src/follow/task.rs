@@ -274,12 +274,12 @@ impl Edit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum FollowRefusal {
     /// Another registry is followed.
-    #[error("this cluster follows another registry; finish that first")]
+    #[error("this cluster is already syncing with another registry; finish that sync first")]
     Busy,
     /// There is no task.
-    #[error("this cluster follows no other registry")]
+    #[error("this cluster is not syncing with another registry")]
     Nothing,
     /// Copies or notes are left.
-    #[error("the follower has not forgotten everything yet")]
+    #[error("the sync state has not been fully cleaned up yet")]
     NotEmpty,
 }

@@ -95,21 +95,21 @@ impl StoredKind {
             (Namespace, Import | Export | Copier::Follow) => Copied,
             (Namespace, Promote | Clone) => Named("the target keeps its own name and description"),
             (Variant, Import | Export) => Copied,
-            (Variant, Promote | Clone | Copier::Follow) => Named("they select clients of the source"),
+            (Variant, Promote | Clone | Copier::Follow) => Named("their rules match clients of the source"),
             (History, Import | Export) => Copied,
             (History, Promote | Clone | Copier::Follow) => Named("the target keeps its own history"),
             (Prompt | Skill, Import | Export | Promote | Copier::Follow) => Copied,
             (Prompt | Skill, Clone) => {
-                Named("a clone takes chosen configs; `rnacos config promote` copies them")
+                Named("clone copies only the selected configs; use `rnacos config promote` to copy these")
             }
             (Service, Import | Export) | (Instance, Import | Export | Copier::Follow) => Copied,
-            (Service, Copier::Follow) => Named("each side has its own"),
+            (Service, Copier::Follow) => Named("each registry keeps its own"),
             (Service | Instance, Promote | Clone) => Named("each namespace has its own services"),
-            (Override, _) => Named("they hold for the instances of the source; set them again"),
-            (Proposal, _) => Named("approvals count only where they were given; propose them again"),
+            (Override, _) => Named("they apply to the instances of the source; set them again"),
+            (Proposal, _) => Named("approvals are valid only in the source; create the proposals again"),
             (ApprovalRule, _) => Named("set them with `rnacos namespace approvals`"),
             (SyntaxRule, _) => Named("set them with `rnacos namespace syntax`"),
-            (NamespaceSetting, _) => Named("set them in the console, on the page of the namespace"),
+            (NamespaceSetting, _) => Named("set them on the namespace page of the console"),
             (Quota, _) => Named("they are not enforced; set them again if tools read them"),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | Copier::Follow)

@@ -65,7 +65,7 @@ impl Document for overload::Limit {
 
 /// A stored document that is not what its type expects. The error never quotes the value, which may hold a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the stored value of {name} cannot be read: set it again, or delete it")]
+#[error("the stored value of {name} is invalid: set it again, or delete it")]
 pub struct Unreadable {
     /// Name of the document.
     pub name: String,

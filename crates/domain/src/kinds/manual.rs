@@ -21,7 +21,7 @@ pub fn markdown() -> String {
         let secret = match kind.secret() {
             Secret::None => "",
             Secret::Part(part) => part,
-            Secret::Whole => "all of it",
+            Secret::Whole => "entire value",
         };
         let copiers = Copier::ALL
             .into_iter()
@@ -39,7 +39,7 @@ pub fn limits_markdown() -> String {
     for &kind in StoredKind::ALL {
         let covered = match kind.covered() {
             Covered::Yes => "yes",
-            Covered::IfNamed => "if they name it",
+            Covered::IfNamed => "if a rule names it",
             Covered::No => "no",
         };
         let removable = if kind.is_removable_on_full_disk() {
@@ -48,7 +48,7 @@ pub fn limits_markdown() -> String {
             "no"
         };
         let (limit, way_out) = match kind.limit() {
-            Limit::Disk => ("the disk".to_owned(), "delete some"),
+            Limit::Disk => ("disk space".to_owned(), "delete some"),
             Limit::Fixed(limit) => (limit.to_owned(), ""),
             Limit::Count { max, of, way_out } => (format!("{max} {of}"), way_out),
         };
@@ -68,6 +68,6 @@ fn place(place: Place) -> String {
     match place {
         Place::Tables(tables) => numbers(tables),
         Place::Prefix(tables, prefix) => format!("{}: keys `{prefix}…`", numbers(tables)),
-        Place::Groups(groups) => format!("configs of the groups `{}`", groups.join("`, `")),
+        Place::Groups(groups) => format!("configs in the groups `{}`", groups.join("`, `")),
     }
 }

@@ -49,15 +49,15 @@ kinds! {
     /// The members of the cluster and its feature level.
     Membership: "members and feature level",
     /// What the nodes have proposed lately, so that no command is applied twice.
-    Session: "sessions of nodes",
+    Session: "node sessions",
     /// A namespace besides the default one.
     Namespace: "namespaces",
     /// The formal version of a config.
     Config: "configs",
     /// A version of a config that only some clients get.
-    Variant: "variants",
+    Variant: "gray versions",
     /// The earlier versions of a config.
-    History: "histories of configs",
+    History: "config history",
     /// An MCP server. Its versions are configs.
     McpServer: "MCP servers",
     /// An agent. Its versions are configs.
@@ -67,11 +67,11 @@ kinds! {
     /// A skill with its versions.
     Skill: "skills",
     /// What is set for a service and its clusters.
-    Service: "settings of services",
+    Service: "service settings",
     /// A persistent instance.
     Instance: "persistent instances",
     /// What an operator has set for an instance, such as its weight.
-    Override: "settings of instances",
+    Override: "instance settings",
     /// A proposal with its texts.
     Proposal: "proposals",
     /// A rule that asks for approvals.
@@ -79,7 +79,7 @@ kinds! {
     /// What a namespace does with syntax errors.
     SyntaxRule: "syntax rules",
     /// The colour of a namespace, and the keys that may differ from other stages.
-    NamespaceSetting: "settings of namespaces",
+    NamespaceSetting: "namespace settings",
     /// The quota of a namespace or group.
     Quota: "quotas",
     /// A switch of the service registry.
@@ -87,7 +87,7 @@ kinds! {
     /// A webhook and its position in the audit log.
     Webhook: "webhooks",
     /// A limit of the requests or connections of some clients.
-    ClientLimit: "limits of clients",
+    ClientLimit: "client limits",
     /// A user, with a password or an account of the company.
     User: "users",
     /// A role of a user.
@@ -97,15 +97,15 @@ kinds! {
     /// An API token.
     Token: "API tokens",
     /// Whether logins are required, and whether there is a first administrator.
-    LoginSetting: "settings of logins",
+    LoginSetting: "login settings",
     /// The secrets that sign login tokens.
-    SigningSecret: "secrets that sign logins",
+    SigningSecret: "token signing secrets",
     /// A row of the audit log.
-    Audit: "rows of the audit log",
+    Audit: "audit log entries",
     /// A distributed lock.
     Lock: "locks",
     /// The registry that the cluster follows, what is remembered of it, and copies of its instances.
-    Follow: "followed registries",
+    Follow: "synced registries",
 }
 
 /// Where the rows of a kind are.
@@ -343,10 +343,10 @@ impl StoredKind {
         match self {
             // A restored copy would accept the tokens of the original. The address of a chat contains its token.
             Token | SigningSecret | Webhook => Secret::Whole,
-            User => Secret::Part("hash of the password"),
+            User => Secret::Part("password hash"),
             Follow => Secret::Part("password"),
             // Version 0.3 wrote it into the reasons of changes.
-            History | Audit => Secret::Part("login for a followed registry"),
+            History | Audit => Secret::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
             | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => Secret::None,
@@ -381,37 +381,37 @@ impl StoredKind {
         let count = |max, of, way_out| Limit::Count { max, of, way_out };
         match self {
             Config | McpServer | Agent | Service | Instance | Override => Limit::Disk,
-            Membership | Session => Limit::Fixed("one for each node"),
-            Switch | LoginSetting | SigningSecret => Limit::Fixed("one for each name that the server knows"),
+            Membership | Session => Limit::Fixed("one per node"),
+            Switch | LoginSetting | SigningSecret => Limit::Fixed("one per name that the server supports"),
             SyntaxRule => count(
                 crate::syntax::PATTERNS_MAX,
-                "patterns of one namespace",
-                "join patterns with `*`",
+                "patterns per namespace",
+                "combine patterns with `*`",
             ),
             NamespaceSetting => count(
                 crate::namespace::KEYS_MAX,
-                "keys that may differ in one namespace",
-                "take one off the list",
+                "keys allowed to differ per namespace",
+                "remove one from the list",
             ),
             Follow => Limit::Fixed("one"),
             History => {
-                Limit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions of one config; the oldest is removed")
+                Limit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
             }
-            Audit => Limit::Fixed("a million; the oldest is removed"),
+            Audit => Limit::Fixed("one million; the oldest is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
             Variant => count(
                 crate::config::gray::VARIANTS_MAX,
-                "variants of one config",
+                "gray versions per config",
                 "delete one",
             ),
             Prompt => count(
                 resource::VERSIONS_MAX,
-                "versions of one prompt",
+                "versions per prompt",
                 "`rnacos prompt rm NAME --keep N`",
             ),
             Skill => count(
                 resource::VERSIONS_MAX,
-                "versions of one skill",
+                "versions per skill",
                 "`rnacos skill rm NAME --keep N`",
             ),
             Proposal => count(
@@ -421,25 +421,25 @@ impl StoredKind {
             ),
             ApprovalRule => count(
                 crate::proposal::RULES_MAX,
-                "rules of one namespace",
-                "join rules with `*`",
+                "rules per namespace",
+                "combine rules with `*`",
             ),
             Quota => count(
                 document::QUOTAS_MAX,
                 "quotas",
-                "set one back to the default values",
+                "reset one to the default values",
             ),
             Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
             ClientLimit => count(
                 crate::overload::LIMITS_MAX as usize,
-                "limits of clients",
+                "client limits",
                 "`rnacos limit rm NUMBER`",
             ),
             User | Role | Permission | Token => count(access::ENTRIES_MAX, self.name(), "delete one"),
             Lock => count(
                 crate::lock::LOCKS_MAX,
                 "locks",
-                "release one, or wait until a lease ends",
+                "release one, or wait until a lease expires",
             ),
         }
     }

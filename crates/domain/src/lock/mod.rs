@@ -205,7 +205,7 @@ pub enum LockRefusal {
     #[error("the lock is not held by this owner")]
     NotHeld,
     /// The limit of [`LOCKS_MAX`] locks, or of [`WAITERS_MAX`] clients waiting for this one, is reached.
-    #[error("there are too many locks, or too many wait for this one")]
+    #[error("too many locks, or too many clients are waiting for this lock")]
     TooMany,
 }
 

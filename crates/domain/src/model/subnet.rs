@@ -12,7 +12,7 @@ pub struct Subnet {
 
 /// The text is not an address range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("an address, or a network such as 127.0.0.0/8, is expected")]
+#[error("expected an IP address or a CIDR range such as 127.0.0.0/8")]
 pub struct WrongSubnet;
 
 impl FromStr for Subnet {

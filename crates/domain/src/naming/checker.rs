@@ -51,10 +51,10 @@ pub enum WrongChecker {
     #[error("the healthChecker is not a JSON object")]
     Json,
     /// The type is unknown.
-    #[error("a healthChecker has the type TCP, HTTP, MYSQL or NONE, not {0:?}")]
+    #[error("the healthChecker type must be TCP, HTTP, MYSQL or NONE, not {0:?}")]
     Type(String),
     /// The path, a header or the status is not valid in an HTTP request or answer.
-    #[error("the {0} of the healthChecker is not possible")]
+    #[error("invalid {0} in healthChecker")]
     Part(&'static str),
 }
 

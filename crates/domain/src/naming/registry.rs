@@ -82,7 +82,7 @@ impl Kind {
 
 /// Error: the service holds instances of the other kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("service {service} holds {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
+#[error("service {service} has {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
 pub struct WrongKind {
     /// The service.
     pub service: ServiceKey,

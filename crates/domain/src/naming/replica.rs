@@ -75,13 +75,13 @@ pub struct Batch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchRefused {
     /// Earlier changes are missing; the sender must start from the floor.
-    #[error("changes behind revision {} are missing", .floor.0)]
+    #[error("changes after revision {} are missing", .floor.0)]
     Gap {
         /// All changes up to this revision are known.
         floor: Revision,
     },
     /// The origin is this node itself. Others may only send records of its earlier runs.
-    #[error("the changes are said to be this node's own")]
+    #[error("the received changes name this node as their origin")]
     Own,
 }
 

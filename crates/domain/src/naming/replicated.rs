@@ -65,19 +65,19 @@ pub enum Replicated {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum ServiceRefusal {
     /// The service exists already.
-    #[error("the service exists already")]
+    #[error("the service already exists")]
     Exists,
     /// The service does not exist.
-    #[error("there is no such service")]
+    #[error("service not found")]
     Missing,
     /// The service holds persistent instances.
-    #[error("the service holds instances")]
+    #[error("the service still has instances")]
     NotEmpty,
     /// The service is for instances of the other kind.
-    #[error("the service is for instances of the other kind")]
+    #[error("the instance type (ephemeral or persistent) does not match the service")]
     WrongKind,
     /// The settings of an instance have become too large. A single request is limited as well, but several can add up.
-    #[error("too much metadata is set for the instance")]
+    #[error("the instance metadata is too large")]
     TooLarge,
 }
 

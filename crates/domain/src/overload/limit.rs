@@ -40,16 +40,16 @@ impl Limit {
     pub fn check(&self) -> Result<(), &'static str> {
         self.network()?;
         if self.address.is_empty() && self.user.is_empty() {
-            return Err("a limit needs an address or a user");
+            return Err("a limit requires an address or a user");
         }
         if self.user.len() > USER_BYTES_MAX || self.user.chars().any(char::is_control) {
-            return Err("the user of a limit is no valid name");
+            return Err("the limit has an invalid username");
         }
         if self.requests.or(self.writes).or(self.connections).is_none() {
-            return Err("a limit needs a number of requests, writes or connections");
+            return Err("a limit requires a maximum number of requests, writes or connections");
         }
         if self.connections.is_some() && !self.user.is_empty() {
-            return Err("connections have no user: limit them by their address alone");
+            return Err("connections cannot be limited by user: limit them by address only");
         }
         Ok(())
     }
@@ -65,7 +65,7 @@ impl Limit {
             return Some("the limit has no effect yet: no user or API token has this name");
         }
         let is_exempt = directory.is_administrator(user);
-        is_exempt.then_some("the limit has no effect: administrators obey no limit")
+        is_exempt.then_some("the limit has no effect: administrators are exempt from limits")
     }
 
     /// Whether this limit applies to the user or API token with this name.
@@ -81,7 +81,7 @@ impl Limit {
     pub(super) fn network(&self) -> Result<Option<Subnet>, &'static str> {
         let address = Some(&self.address).filter(|address| !address.is_empty());
         let network = address.map(|address| address.parse()).transpose();
-        network.map_err(|_wrong| "the address of a limit is an IP address or a network such as 10.0.7.0/24")
+        network.map_err(|_wrong| "the address of a limit must be an IP address or a CIDR range such as 10.0.7.0/24")
     }
 }
 

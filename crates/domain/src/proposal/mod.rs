@@ -283,43 +283,45 @@ pub struct Actor<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum ProposalRefusal {
     /// There is none with this number.
-    #[error("there is no such proposal")]
+    #[error("proposal not found")]
     Missing,
     /// It was published, rejected or withdrawn.
-    #[error("the proposal has ended")]
+    #[error("the proposal is already closed")]
     Ended,
     /// Somebody has changed it meanwhile.
-    #[error("the proposal was changed meanwhile: look at it again")]
+    #[error("the proposal has changed since you loaded it: review it again")]
     Superseded,
     /// Tokens, programs and the server itself cannot approve.
-    #[error("only a user who has logged in can approve a proposal")]
+    #[error("only a logged-in user can approve a proposal")]
     NoPerson,
     /// Whoever has written a part of it cannot approve it.
-    #[error("somebody else must approve: you have written a part of the proposal")]
+    #[error("you cannot approve a proposal that you created or edited: another user must approve it")]
     Own,
     /// The account was created, or got its password, after the proposal was opened.
-    #[error("your account or its password is newer than the proposal: somebody else must approve")]
+    #[error("your account or password is newer than the proposal: another user must approve it")]
     TooNew,
     /// It is not approved by enough others.
     #[error("the proposal needs more approvals")]
     NotApproved,
     /// Only who may publish the configs can approve.
-    #[error("you may not publish all of these configs, so somebody else must approve")]
+    #[error("you do not have write permission for all configs in this proposal: another user must approve it")]
     NoRight,
     /// Whoever has set the time may not publish any more.
-    #[error("whoever has set the time may not publish all of these configs")]
+    #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
     NotAllowed,
     /// A limit is reached.
-    #[error("there are too many")]
+    #[error("too many open proposals, or too many comments on this proposal")]
     TooMany,
     /// The author has [`OPEN_OF_AUTHOR_MAX`] open proposals.
     #[error(
-        "you have {OPEN_OF_AUTHOR_MAX} open proposals: publish or withdraw some; `rnacos config proposals` lists them"
+        "you have reached the limit of {OPEN_OF_AUTHOR_MAX} open proposals: publish or withdraw some; `rnacos config \
+         proposals` lists them"
     )]
     TooManyOwn,
     /// There are [`OPEN_MAX`] open proposals.
     #[error(
-        "there are {OPEN_MAX} open proposals: publish, reject or withdraw some; `rnacos config proposals` lists them"
+        "the limit of {OPEN_MAX} open proposals has been reached: publish, reject or withdraw some; `rnacos config \
+         proposals` lists them"
     )]
     TooManyOpen,
 }

@@ -29,13 +29,13 @@ pub struct ShownProposal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Warning {
     /// It cannot be published as it is.
-    #[error("the proposal is outdated, and cannot be published: propose it again")]
+    #[error("the proposal is outdated and cannot be published: create a new proposal")]
     Outdated,
     /// It cannot get enough approvals.
     #[error(
-        "too few users can approve this proposal: give others the permission to publish it. Accounts that are newer than the \
-         proposal cannot approve it, so propose it again after adding one. A user with the role ROLE_EMERGENCY can make the \
-         change in an emergency"
+        "too few users can approve this proposal: grant more users permission to publish it. Accounts that are newer \
+         than the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user \
+         with the role ROLE_EMERGENCY can make the change"
     )]
     Nobody,
     /// As [`Warning::Nobody`], for a proposal of rules.
@@ -46,13 +46,15 @@ pub enum Warning {
     NoAdministrator,
     /// The rights that it needs at its time end before.
     #[error(
-        "whoever has set the time or has approved will lack the rights then: API tokens expire, and roles from the company \
-         count for 30 days after a login. Log in again before that time, or set an earlier one"
+        "the permissions of the user who scheduled this proposal, or of an approver, expire before the scheduled \
+         time: API tokens expire, and SSO and LDAP roles are valid for 30 days after a login. Log in again before \
+         that time, or schedule an earlier time"
     )]
     RightsEnd,
     /// It goes on from the proposal with this number.
     #[error(
-        "proposal {0} changes the same config at an earlier time: this one is made from its text, and may fail if it does"
+        "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
+         fail if it fails"
     )]
     After(u64),
 }

@@ -97,15 +97,16 @@ impl Outlook {
             let (count, needed) = (found.len(), rule.approvals as usize + 1);
             if rule.approvals > 0 && count < needed {
                 let text = format!(
-                    "too few users could approve changes of {group}/{name}: {count} may write them, and the rule takes \
-                     {needed} with the author. Give more users the permission to write"
+                    "too few users can approve changes to {group}/{name}: the rule requires {needed} users with \
+                     write permission, including the author, and the cluster has {count}. Grant write permission to \
+                     more users"
                 );
                 outlook.warnings.push(text);
             }
             if rule.approvals > 0 && !rule.covers_resources && Kind::parse(group).is_some() {
                 let text = format!(
-                    "the rule for the group {group} covers only configs. For prompts and skills, set it again once the \
-                     cluster has feature level 4"
+                    "the rule for group {group} applies only to configs. To include prompts and skills, set it again \
+                     after the cluster reaches feature level 4"
                 );
                 outlook.warnings.push(text);
             }

@@ -89,7 +89,7 @@ impl Reader {
         let membership = view.get(rows::MEMBERSHIP, rows::ONLY).map_err(io::Error::other)?;
         let configuration = match membership {
             Some(row) => rows::read_membership(row).map_err(io::Error::other)?.1,
-            None => return Err(io::Error::other("this node holds nothing yet")),
+            None => return Err(io::Error::other("this node has no data yet")),
         };
         let level = view.get(rows::LEVEL, rows::ONLY).map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
@@ -130,8 +130,8 @@ fn in_backup(
 /// A row of no known kind is an error, because it may hold a secret.
 fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     StoredKind::of_row(table, key).ok_or_else(|| RowError {
-        table: "of an unknown kind",
-        why: format!("its number is {}", table.0),
+        table: "(unknown)",
+        why: format!("table number {}", table.0),
     })
 }
 

@@ -197,10 +197,10 @@ pub struct Envelope {
 pub enum CommandError {
     /// Written by a newer version of the server. This node must stop: if it skipped the command, its state would differ
     /// from that of other nodes.
-    #[error("envelope version {0} is not known; this node needs a newer version of the server")]
+    #[error("unknown envelope version {0}; upgrade this node")]
     Version(u8),
     /// The kind of command is unknown to this version.
-    #[error("the kind of command is not known; this node needs a newer version of the server")]
+    #[error("unknown command type; upgrade this node")]
     Kind,
     /// The bytes are not an envelope, or contain a value that is not allowed.
     #[error("the command is malformed: {0}")]
@@ -570,10 +570,10 @@ impl Envelope {
         match payload.first() {
             Some(&ENVELOPE_VERSION) => {}
             Some(&version) => return Err(CommandError::Version(version)),
-            None => return Err(CommandError::Malformed("it is empty")),
+            None => return Err(CommandError::Malformed("empty payload")),
         }
         let envelope = wire::Envelope::decode(payload.slice(1..))
-            .map_err(|_cause| CommandError::Malformed("it is not an envelope"))?;
+            .map_err(|_cause| CommandError::Malformed("invalid envelope"))?;
         let operation = envelope.operation.map(|operation| OperationId {
             node: NodeId(operation.node),
             incarnation: Incarnation(operation.incarnation),
@@ -644,10 +644,10 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         Some(md5) => Expectation::Md5(md5_from_wire(&md5)?),
     };
     if std::str::from_utf8(&put.content).is_err() {
-        return Err(CommandError::Malformed("the content is not UTF-8"));
+        return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
     if put.earlier.len() > EARLIER_MAX {
-        return Err(CommandError::Malformed("there are too many earlier changes"));
+        return Err(CommandError::Malformed("too many earlier changes"));
     }
     Ok(Publish {
         key: key_from_wire(put.key)?,
@@ -705,7 +705,7 @@ fn key_from_wire(key: Option<wire::ConfigKey>) -> Result<ConfigKey, CommandError
     if key.is_storable() && fits {
         Ok(key)
     } else {
-        Err(CommandError::Malformed("a key is not possible"))
+        Err(CommandError::Malformed("invalid config key"))
     }
 }
 
@@ -714,7 +714,7 @@ fn namespace_from_wire(id: &str) -> Result<NamespaceId, CommandError> {
     if possible {
         Ok(NamespaceId::new(id))
     } else {
-        Err(CommandError::Malformed("a namespace is not possible"))
+        Err(CommandError::Malformed("invalid namespace"))
     }
 }
 
@@ -808,7 +808,7 @@ pub(super) fn type_from_wire(kind: i32) -> Result<ConfigType, CommandError> {
 }
 
 pub(super) fn md5_from_wire(bytes: &[u8]) -> Result<Md5, CommandError> {
-    Md5::from_bytes(bytes).ok_or(CommandError::Malformed("an md5 has not 16 bytes"))
+    Md5::from_bytes(bytes).ok_or(CommandError::Malformed("the MD5 is not 16 bytes long"))
 }
 
 #[cfg(test)]

@@ -144,8 +144,8 @@ pub enum OpenError {
     Row(#[from] RowError),
     /// The cluster uses features that this version does not support.
     #[error(
-        "the cluster has reached feature level {found}, this version of the server knows levels up to {supported}: \
-         start this node with the version that the other nodes run, or a newer one; its data is untouched"
+        "the cluster is at feature level {found}, but this server version supports levels up to {supported}: start \
+         this node with the same version as the other nodes, or a newer one; its data was not modified"
     )]
     FeatureLevel {
         /// Feature level of the stored state.
@@ -250,7 +250,7 @@ impl State {
         self.reload()?;
         assert!(
             self.applied.id == meta.last,
-            "installed {:?}, wanted {:?}",
+            "installed {:?}, expected {:?}",
             self.applied.id,
             meta.last
         );
@@ -394,7 +394,7 @@ impl Loaded {
             let (node, outcomes) = rows::read_block(&key, row)?;
             for (counter, outcome) in outcomes {
                 if !sessions.restore_outcome(node, counter, outcome) {
-                    let why = format!("an outcome of node {node} belongs to no session");
+                    let why = format!("a command result of node {node} has no session");
                     return Err(RowError {
                         table: "outcomes",
                         why,

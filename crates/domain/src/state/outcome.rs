@@ -89,10 +89,10 @@ pub enum InvalidCommand {
     #[error("the command is malformed")]
     Malformed,
     /// The command needs a higher feature level than the cluster has reached.
-    #[error("the cluster has not reached the feature level of this command")]
+    #[error("the cluster has not reached the feature level that this command requires")]
     FeatureLevel,
     /// The command has no operation id.
-    #[error("the command has no operation id")]
+    #[error("the command has no operation ID")]
     Anonymous,
 }
 
@@ -272,7 +272,7 @@ const REFUSED: [InvalidCommand; 3] = [
 
 fn position<T: PartialEq>(all: &[T], one: &T) -> u64 {
     let position = all.iter().position(|other| other == one);
-    position.expect("every variant stands in its list") as u64
+    position.expect("every variant is in its list") as u64
 }
 
 fn at<T>(all: &[T], position: u64) -> Option<&T> {

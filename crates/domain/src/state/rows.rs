@@ -86,10 +86,10 @@ pub const LAYOUT: StateLayout = StateLayout {
 /// then still consistent, and no user, permission or approval rule is gone.
 const DISPENSABLE: &[(Table, &str)] = &[
     (CONFIGS, "configs"),
-    (GRAYS, "variants of configs"),
-    (HISTORY_HEADS, "history of configs"),
+    (GRAYS, "gray versions"),
+    (HISTORY_HEADS, "config history heads"),
     (HISTORY, "history"),
-    (HISTORY_DAYS, "days of the history"),
+    (HISTORY_DAYS, "history days"),
     (audit::AUDIT, "audit"),
 ];
 
@@ -100,7 +100,7 @@ pub(super) const ONLY: &[u8] = &[];
 /// checksums did not detect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a row of the table {table} cannot be read ({why}); this node may need a newer version of the server"
+    "failed to decode a row of table {table} ({why}); this node may need a newer server version"
 )]
 pub struct RowError {
     /// Name of the table.
@@ -215,7 +215,7 @@ pub(super) fn read_block(key: &[u8], row: Bytes) -> Result<(NodeId, Vec<(u64, Ou
         let outcome = outcome.filter(|_| result.counter / BLOCK == block);
         Ok((
             result.counter,
-            outcome.ok_or_else(|| row_error(table)("an outcome is not known"))?,
+            outcome.ok_or_else(|| row_error(table)("unknown command result"))?,
         ))
     });
     Ok((NodeId(node), outcomes.collect::<Result<_, RowError>>()?))

@@ -46,7 +46,7 @@ pub(super) fn check(text: &str) -> Result<(), Fault> {
 
 fn reason(error: &ParseError) -> String {
     let expected = error.expected().unwrap_or_default().iter().map(|one| match one {
-        Expected::Literal("\n") => "a new line".to_owned(),
+        Expected::Literal("\n") => "a newline".to_owned(),
         Expected::Literal(text) => format!("`{text}`"),
         Expected::Description(text) => (*text).to_owned(),
         _ => "something else".to_owned(),
@@ -147,7 +147,7 @@ impl<'s> Tables<'s> {
                     self.keys.insert((table, part), new);
                     new
                 }
-                Some((_, Node::Value)) => return Err(wrong("nothing can be added to this value", at)),
+                Some((_, Node::Value)) => return Err(wrong("this value cannot be extended", at)),
                 Some((_, Node::Array { last })) => last,
                 Some((number, Node::Table { .. })) => {
                     if !is_header {
@@ -289,7 +289,7 @@ impl EventReceiver for Tables<'_> {
             ScalarKind::String | ScalarKind::Boolean(_) => false,
         };
         if is_wrong {
-            errors.report_error(wrong("neither a number nor a time", span));
+            errors.report_error(wrong("invalid number or date-time", span));
         }
     }
 

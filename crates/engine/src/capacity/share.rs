@@ -70,7 +70,8 @@ pub fn lost_node_notice(members: &[(u64, &[Share])]) -> Option<String> {
         // The cluster loses most with its largest node, and among equal ones with the fullest.
         let (id, lost) = shares.iter().max_by_key(|(_, share)| (share.max, share.used))?;
         let sentence = format!(
-            "if node {id} fails, the others lack the capacity for its {of}: add a node, or give the nodes more memory"
+            "if node {id} fails, the other nodes do not have enough capacity for its {of}: add a node, or give the \
+             nodes more memory"
         );
         (used > max - u128::from(lost.max)).then_some(sentence)
     })

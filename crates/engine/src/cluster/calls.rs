@@ -154,10 +154,10 @@ impl CallReply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallDecodeError {
     /// The message was written by a newer version.
-    #[error("this version does not know the kind of request or answer")]
+    #[error("this version does not support the request or response type")]
     Unknown,
     /// The bytes are not valid in any version.
-    #[error("the request or answer is malformed")]
+    #[error("the request or response is malformed")]
     Malformed,
 }
 

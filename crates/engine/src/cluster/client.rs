@@ -27,7 +27,7 @@ pub struct PeerClient {
 pub enum CallError {
     /// The connection broke or the time limit passed. The call may nevertheless have been carried out. All calls can
     /// safely be repeated.
-    #[error("node {node} did not answer: the request may have been carried out, and can safely be repeated")]
+    #[error("node {node} did not respond: the request may have been executed, and is safe to retry")]
     Unanswered {
         /// The called node.
         node: u64,
@@ -36,7 +36,7 @@ pub enum CallError {
     #[error(transparent)]
     Dial(#[from] DialError),
     /// The node does not support calls, or its answer cannot be decoded by this version.
-    #[error("the answer of the node cannot be read, compare the versions of the nodes: {0}")]
+    #[error("failed to decode the response of the node (check that the node versions are compatible): {0}")]
     Answer(#[from] CallDecodeError),
 }
 

@@ -70,7 +70,7 @@ impl Credentials {
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
     /// The name could not be resolved.
-    #[error("{address} cannot be resolved")]
+    #[error("failed to resolve {address}")]
     Resolve {
         /// The configured address.
         address: String,
@@ -79,7 +79,7 @@ pub enum DialError {
         source: io::Error,
     },
     /// Nothing listens at the address, or it cannot be reached.
-    #[error("{address} cannot be reached")]
+    #[error("failed to connect to {address}")]
     Connect {
         /// The configured address.
         address: String,
@@ -90,15 +90,15 @@ pub enum DialError {
     /// Without a token, nodes only talk to nodes on the same machine, since they cannot verify who answers on another
     /// one.
     #[error(
-        "{address} is not a loopback address (127.0.0.1), and without a cluster token a node only connects to those: \
-         set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+        "{address} is not a loopback address (127.0.0.1), so connecting to it requires a cluster token: set \
+         RNACOS_CLUSTER_TOKEN to the same secret on every node"
     )]
     TokenNeeded {
         /// The configured address.
         address: String,
     },
     /// TLS could not be established.
-    #[error("{address} does not answer in TLS: give that node a certificate (RNACOS_GRPC_TLS_CERT_FILE)")]
+    #[error("{address} does not accept TLS: configure a certificate on that node (RNACOS_GRPC_TLS_CERT_FILE)")]
     Tls {
         /// The configured address.
         address: String,
@@ -108,8 +108,8 @@ pub enum DialError {
     },
     /// The node at the address wants a certificate for clients from this node. Only older versions do.
     #[error(
-        "{address} refuses the certificate of this node (RNACOS_GRPC_TLS_CERT_FILE), because RNACOS_TLS_CLIENT_CA_FILE is \
-         set there: upgrade the node at that address, whose version applies this setting to other nodes too"
+        "{address} rejected the certificate of this node (RNACOS_GRPC_TLS_CERT_FILE): upgrade that node, because its \
+         version applies RNACOS_TLS_CLIENT_CA_FILE to peers too"
     )]
     CertificateRefused {
         /// The configured address.
@@ -120,8 +120,8 @@ pub enum DialError {
     },
     /// The server at the address does not speak HTTP/2, or closed the connection.
     #[error(
-        "{address}: the server there closed the connection, or does not support the protocol between nodes (is it the \
-         gRPC port, HTTP port + 1000?)"
+        "{address}: the server closed the connection, or does not support the peer protocol (is it the gRPC port, \
+         HTTP port + 1000?)"
     )]
     NoDoor {
         /// The configured address.
@@ -139,7 +139,7 @@ pub enum DialError {
         source: HandshakeError,
     },
     /// The time limit passed.
-    #[error("{address} did not answer within {} ms", within.as_millis())]
+    #[error("{address} did not respond within {} ms", within.as_millis())]
     Timeout {
         /// The configured address.
         address: String,
@@ -361,7 +361,7 @@ async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, 
         }),
         None => Err(resolve(io::Error::new(
             io::ErrorKind::NotFound,
-            "the name has no address",
+            "the host name resolved to no address",
         ))),
     }
 }

@@ -51,22 +51,23 @@ impl fmt::Display for Divergence {
         let others = others.join(", ");
         write!(
             f,
-            "the data of node {node} differ from those of node {others} since log entry {since}"
+            "the data of node {node} differs from that of node {others} since log entry {since}"
         )?;
         if self.equal > Index(0) {
-            write!(f, " (equal at {})", self.equal)?;
+            write!(f, " (last identical at entry {})", self.equal)?;
         }
         if self.from_majority {
             write!(
                 f,
-                ", which a majority holds: stop node {node}, run `rnacos cluster remove {node}` on another member, move \
-                 its data folder away (it may hold writes that the others lack), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
+                ", which matches the majority: stop node {node}, run `rnacos cluster remove {node}` on another \
+                 member, move its data directory away (it may contain writes that the other nodes do not have), and \
+                 start it with RNACOS_RAFT_JOIN_ADDR set to another member"
             )
         } else {
             write!(
                 f,
-                ", and no majority agrees on either: all of them serve on. Start the members that are down; if that \
-                 decides nothing, see \"Nodes hold different data\" in docs/operations.md"
+                ", and neither version has a majority: all nodes continue to serve. Start the members that are down; \
+                 if there is still no majority, see \"Nodes hold different data\" in docs/operations.md"
             )
         }
     }

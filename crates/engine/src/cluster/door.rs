@@ -160,7 +160,7 @@ impl Door {
     fn log_failure(&self, remote: SocketAddr, why: &str) {
         self.counts.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(silent) = self.failures.note(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "a connection from another node failed: {why}");
+            warn!(%remote, silent, "incoming peer connection failed: {why}");
         }
     }
 }
@@ -282,12 +282,12 @@ impl Visit {
             Ok(Err(error)) => {
                 self.door.log_failure(
                     self.remote,
-                    &format!("the connection ended during the handshake: {error}"),
+                    &format!("the connection was closed during the handshake: {error}"),
                 );
                 Standing::Failed
             }
             Err(_) => {
-                self.door.log_failure(self.remote, "the handshake took too long");
+                self.door.log_failure(self.remote, "the handshake timed out");
                 Standing::Failed
             }
         };
@@ -305,8 +305,8 @@ impl Visit {
         if !self.door.token.is_set() && !(self.door.is_local)(self.remote.ip()) {
             self.door.log_failure(
                 self.remote,
-                "it is on another machine and this node has no cluster token: \
-                 set RNACOS_CLUSTER_TOKEN to the same secret on every node",
+                "the peer is on another machine and this node has no cluster token: set RNACOS_CLUSTER_TOKEN to the \
+                 same secret on every node",
             );
             send_all(&mut reply, Frame::Refused(Refused::LoopbackOnly).to_bytes(), true).await?;
             return Ok(None);
@@ -316,7 +316,7 @@ impl Visit {
         if needs_tls && is_remote && channel.is_none() {
             self.door.log_failure(
                 self.remote,
-                "it does not use TLS, which RNACOS_PEER_TLS=require on this node demands",
+                "the peer does not use TLS, but this node has RNACOS_PEER_TLS=require",
             );
             send_all(&mut reply, Frame::Refused(Refused::TlsNeeded).to_bytes(), true).await?;
             return Ok(None);
@@ -369,7 +369,7 @@ impl Visit {
             return None;
         }
         self.door.counts.admitted.fetch_add(1, Ordering::Relaxed);
-        debug!(node = peer.identity.node_id.0, kind = ?peer.kind, remote = %self.remote, "another node has connected");
+        debug!(node = peer.identity.node_id.0, kind = ?peer.kind, remote = %self.remote, "accepted peer connection");
         if kind == Kind::Member {
             if let Some(seen) = target.later_than(&self.door.local.get()) {
                 self.door.service.is_old_copy(peer.identity.node_id, seen);
@@ -401,7 +401,7 @@ impl Visit {
                     ?kind,
                     %remote,
                     silent,
-                    "another node was refused, and this one continues to serve. Answer to the other node: {refused}"
+                    "rejected peer connection; this node continues to serve. Response sent to the peer: {refused}"
                 );
             } else {
                 info!(
@@ -410,7 +410,7 @@ impl Visit {
                     ?kind,
                     %remote,
                     silent,
-                    "another node was refused. Answer to that node: {refused}"
+                    "rejected peer connection. Response sent to the peer: {refused}"
                 );
             }
         }
@@ -444,7 +444,7 @@ impl Visit {
                         node,
                         remote = %self.remote,
                         silent,
-                        "a stream from another node was closed, because its data is invalid: {error}"
+                        "closed peer stream because of invalid data: {error}"
                     );
                 }
                 reply.send_reset(h2::Reason::PROTOCOL_ERROR);
@@ -468,7 +468,7 @@ impl Visit {
                 Ok(())
             }
             Ok(_) => Err(DecodeError::Malformed(
-                "the message names another node as its sender",
+                "the sender of the message does not match the peer",
             )),
             Err(DecodeError::Unknown) => {
                 counts.unknown.fetch_add(1, Ordering::Relaxed);
@@ -503,7 +503,7 @@ impl Visit {
         match outcome {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
-                debug!(remote = %self.remote, "a request of another node was not answered: {error}")
+                debug!(remote = %self.remote, "failed to respond to peer request: {error}")
             }
             Err(_) => {
                 let mut late = Response::new(());
@@ -529,7 +529,7 @@ impl Visit {
         if !call.is_allowed_for(from.kind) {
             return CallReply::refused(
                 WhyRefused::NotAllowed,
-                "this kind of caller may not send this request",
+                "this type of caller is not allowed to send this request",
             );
         }
         self.door.service.call(from, call).await
@@ -556,15 +556,16 @@ fn is_from(peer: &PeerIdentity, message: &raft::Message) -> bool {
 fn why_not(refused: &Refused) -> &'static str {
     match refused {
         Refused::TokenUnset => {
-            "it uses a cluster token, but this node has none: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+            "the peer uses a cluster token, but this node has none: set RNACOS_CLUSTER_TOKEN to the same secret on \
+             every node"
         }
         Refused::TokenMissing => {
-            "it uses no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+            "the peer has no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on \
+             every node"
         }
         Refused::TokenWrong => {
-            "its cluster token differs from that of this node: set RNACOS_CLUSTER_TOKEN to the same secret on every \
-             node"
+            "the peer has a different cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
         }
-        _ => "its handshake could not be read: compare the versions of the nodes",
+        _ => "failed to decode the handshake of the peer: check that the node versions are compatible",
     }
 }

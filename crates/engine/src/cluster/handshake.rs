@@ -265,15 +265,14 @@ pub(super) struct Caller {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
     /// The called node refused this one.
-    #[error("the node at that address refused: {0}")]
+    #[error("the remote node rejected the connection: {0}")]
     Refused(#[source] Refused),
     /// The server does not know the token, or does not speak the peer protocol.
-    #[error("the server there did not prove that it has the same cluster token")]
+    #[error("the remote server did not prove that it has the same cluster token")]
     Unproved,
     /// The server does not speak this protocol.
     #[error(
-        "the server there does not support the protocol between nodes (is it the gRPC port of a node, HTTP port + \
-         1000?)"
+        "the remote server does not support the peer protocol (is it the gRPC port of a node, HTTP port + 1000?)"
     )]
     NoDoor,
 }

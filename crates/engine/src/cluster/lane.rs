@@ -197,12 +197,12 @@ impl Lane {
         self.connected.store(true, Ordering::Release);
         self.queue.open();
         if self.class == Class::Control {
-            info!(peer = peer.id().0, remote = %identity.remote, "connected to a member");
+            info!(peer = peer.id().0, remote = %identity.remote, "connected to peer");
             peer.service().met(&identity);
             if let Some(why) = &dialled.clear_text {
                 warn!(
                     peer = peer.id().0,
-                    "the connection to a member does not use TLS, although both nodes have a certificate: {why}"
+                    "peer connection does not use TLS, although both nodes have a certificate: {why}"
                 );
             }
         }
@@ -214,18 +214,18 @@ impl Lane {
         match end {
             End::Finished => return true,
             End::Renew => {
-                debug!(peer = peer.id().0, class = ?self.class, "the connection is replaced by a new one")
+                debug!(peer = peer.id().0, class = ?self.class, "replacing peer connection")
             }
             End::Silent => {
                 info!(
                     peer = peer.id().0,
-                    "a member does not answer pings: this node connects to it again"
+                    "peer is not responding to pings; reconnecting"
                 );
                 peer.renew();
             }
             End::Broken(error) => {
                 if self.class == Class::Control {
-                    info!(peer = peer.id().0, "the connection to a member was lost: {error}");
+                    info!(peer = peer.id().0, "lost connection to peer: {error}");
                 }
             }
         }
@@ -307,7 +307,7 @@ impl Lane {
                 self.queue.count_lost(1);
                 error!(
                     peer = peer.id().0,
-                    "a message to a member cannot be sent and was dropped: {error}"
+                    "failed to send message to peer; dropped it: {error}"
                 );
             }
         }

@@ -94,7 +94,7 @@ pub struct LinkId(pub u64);
 /// The frame was not accepted and will not be sent: the queue to the peer is full, the frame exceeds the maximum size,
 /// or the link has ended ([`LinkService::closed`] was or will be called).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the queue to the other node is full, or the connection has ended")]
+#[error("the send queue to the peer is full, or the connection is closed")]
 pub struct FrameRefused;
 
 /// A frame that no version would send, so the link cannot be trusted any more.

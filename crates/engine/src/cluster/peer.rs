@@ -203,7 +203,7 @@ impl Peer {
             if *current == address {
                 return;
             }
-            info!(peer = self.id.0, from = %current, to = address, "the address of a member has changed");
+            info!(peer = self.id.0, from = %current, to = address, "peer address changed");
             address.clone_into(&mut current);
         }
         self.renew();
@@ -230,7 +230,7 @@ impl Peer {
         let token = &self.credentials.token;
         let prefers = token.tls().is_some_and(|tls| !tls.is_required());
         let calls = prefers && arrival.in_clear_text && token.known().of(&self.address()).speaks_tls;
-        called.or_else(|| calls.then(|| "it does not use TLS itself (RNACOS_PEER_TLS)".to_owned()))
+        called.or_else(|| calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned()))
     }
 
     /// Notifies of the next [`Peer::called`].
@@ -290,7 +290,7 @@ impl Peer {
             let cause = std::error::Error::source(error).map(ToString::to_string);
             warn!(
                 peer = self.id.0,
-                silent, cause, "the connection to a member failed: {sentence}"
+                silent, cause, "failed to connect to peer: {sentence}"
             );
         }
     }

@@ -14,37 +14,38 @@ use proto::cluster as pb;
 pub enum Refused {
     /// The called node has no token and the caller is on another machine.
     #[error(
-        "it has no cluster token and therefore only accepts nodes on its own machine: set RNACOS_CLUSTER_TOKEN to the \
-         same secret on every node"
+        "the remote node has no cluster token, so it accepts only nodes on the same machine: set \
+         RNACOS_CLUSTER_TOKEN to the same secret on every node"
     )]
     LoopbackOnly,
     /// The caller used a token, but the called node has none.
     #[error(
-        "it has no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+        "the remote node has no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on \
+         every node"
     )]
     TokenUnset,
     /// The called node has a token, but the caller used none.
-    #[error("it requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
+    #[error("the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
     TokenMissing,
     /// The caller's token differs.
-    #[error("its cluster token differs: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
+    #[error("cluster token mismatch: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
     TokenWrong,
     /// The caller's message does not follow the protocol.
-    #[error("it could not read the handshake: the versions of the two nodes are not compatible")]
+    #[error("failed to decode the handshake: the versions of the two nodes are incompatible")]
     Malformed,
     /// The caller did not use TLS, which is required.
-    #[error("it only accepts nodes over TLS: set RNACOS_PEER_TLS=prefer or require on this node")]
+    #[error("the remote node requires TLS: set RNACOS_PEER_TLS=prefer or require on this node")]
     TlsNeeded,
     /// A reason that this version does not know.
     #[error(
-        "it gave a reason that this version does not know (number {0}): compare the versions of the nodes"
+        "unknown rejection code {0}: check that the node versions are compatible"
     )]
     Unknown(u32),
 
     /// The called node supports other versions of the protocol.
     #[error(
-        "it supports versions {min} to {max} of the protocol between nodes, this node {VERSION_MIN} to {VERSION}: \
-         upgrade the older one"
+        "the remote node supports peer protocol versions {min} to {max}, and this node supports {VERSION_MIN} to \
+         {VERSION}: upgrade the older node"
     )]
     Version {
         /// Oldest version supported by the called node.
@@ -62,9 +63,9 @@ pub enum Refused {
     },
     /// The called node belongs to another cluster.
     #[error(
-        "node {node} there belongs to cluster {}, not to {}: the address was reused, or the cluster was recovered and \
-         the calling node still has data from before. A node can only join another cluster with an empty data folder \
-         and RNACOS_RAFT_JOIN_ADDR set to a member of it",
+        "node {node} belongs to cluster {}, not to {}: the address was reused, or the cluster was recovered and the \
+         calling node still has its old data. To join another cluster, a node needs an empty data directory and \
+         RNACOS_RAFT_JOIN_ADDR set to a member of that cluster",
         hex(.theirs), hex(.ours)
     )]
     OtherCluster {
@@ -77,9 +78,9 @@ pub enum Refused {
     },
     /// The called node has left the caller's cluster, because it was recovered as the only member of a new one.
     #[error(
-        "node {node} there has left cluster {}: the cluster had lost its majority, and the node was recovered as \
-         cluster {}. The calling node still has the data from before: stop it, empty its data folder, then start it \
-         with RNACOS_RAFT_JOIN_ADDR={address} and RNACOS_RAFT_AUTO_INIT=false",
+        "node {node} has left cluster {}: that cluster lost its quorum, and the node was recovered as cluster {}. \
+         The calling node still has its old data: stop it, empty its data directory, then start it with \
+         RNACOS_RAFT_JOIN_ADDR={address} and RNACOS_RAFT_AUTO_INIT=false",
         hex(.ours), hex(.theirs)
     )]
     LeftBehind {
@@ -93,7 +94,7 @@ pub enum Refused {
         address: String,
     },
     /// Another node answers at that address.
-    #[error("node {found} answers there, not node {expected}: the address was reused or is wrong")]
+    #[error("expected node {expected} at this address, found node {found}: the address was reused or is wrong")]
     OtherNode {
         /// The expected node.
         expected: NodeId,
@@ -102,7 +103,7 @@ pub enum Refused {
     },
     /// The node has the expected id but another incarnation.
     #[error(
-        "the data folder of node {node} there is not the one with which it became a member: if that is lost, remove \
+        "node {node} has a different data directory than when it joined the cluster: if the original is lost, remove \
          the member (rnacos cluster remove {node}) and let the node join again"
     )]
     OtherIncarnation {
@@ -114,13 +115,13 @@ pub enum Refused {
         found: Incarnation,
     },
     /// The caller has the same id as the called node.
-    #[error("node {0} there has the same id as this node: give each node its own id (RNACOS_RAFT_NODE_ID)")]
+    #[error("both nodes have the ID {0}: give each node a unique ID (RNACOS_RAFT_NODE_ID)")]
     SameNode(NodeId),
     /// Another process with the caller's identity is connected to the called node.
     #[error(
-        "another process runs as node {node} on a copy of this data folder: start number {boot} at {address}, \
-         connected from {remote}. Stop the copy and delete its folder: the copy is the one that was never set up as a \
-         member"
+        "another process is running as node {node} on a copy of this data directory: boot number {boot} at \
+         {address}, connected from {remote}. Stop the copy (the one that was never set up as a member) and delete \
+         its data directory"
     )]
     Twice {
         /// The node id used by both processes.
@@ -134,8 +135,8 @@ pub enum Refused {
     },
     /// Another process has used the boot number of the caller, or of the called node, before.
     #[error(
-        "the data folder of node {node} is an older copy of itself: the node reports start number {boot}, but has \
-         reported number {seen} before"
+        "the data directory of node {node} is an outdated copy: the node reports boot number {boot}, but previously \
+         reported {seen}"
     )]
     OldCopy {
         /// The node to which the folder belongs.

@@ -216,16 +216,16 @@ pub fn warning(caller: &PeerIdentity, refused: &Refused) -> Option<String> {
             remote,
             ..
         } => Some(format!(
-            "two processes run as node {node}, with copies of one data folder: start number {kept} at {address} \
-             (connected from {remote}) is served, start number {boot} at {} (calling from {from}) is refused. Stop the \
-             copy and delete its folder: it is the one that was never set up as a member, mostly the one started last. \
-             Do not remove node {node}",
+            "two processes are running as node {node} on copies of the same data directory: accepted boot number \
+             {kept} at {address} (connected from {remote}), rejected boot number {boot} at {} (connecting from \
+             {from}). Stop the copy and delete its data directory: the copy is the one that was never set up as a \
+             member, usually the one started last. Do not remove node {node}",
             caller.identity.address
         )),
         Refused::OldCopy { seen, .. } => Some(format!(
-            "node {node} (calling from {from}) was started on an older copy of its data folder: this is its start number \
-             {boot}, and number {seen} was seen before. It starts again by itself and receives its data from the others. If it \
-             does not appear as `ok` within a minute, read its log"
+            "node {node} (connecting from {from}) was started on an outdated copy of its data directory: it reports \
+             boot number {boot}, but previously reported {seen}. It restarts automatically and receives its data \
+             from the other nodes. If its status is not `ok` within a minute, check its log"
         )),
         _ => None,
     }

@@ -15,16 +15,16 @@ pub(super) enum StreamError {
     #[error(transparent)]
     Http(#[from] h2::Error),
     /// The stream ended too early.
-    #[error("the stream ended early")]
+    #[error("unexpected end of stream")]
     Ended,
     /// The peer does not answer pings.
-    #[error("pings are not answered")]
+    #[error("ping timed out")]
     Silent,
     /// The peer sent more than allowed.
-    #[error("more than {0} bytes")]
+    #[error("the data exceeds {0} bytes")]
     TooLarge(usize),
     /// The peer sent data that are not a valid frame.
-    #[error("not a handshake frame")]
+    #[error("invalid handshake frame")]
     BadFrame,
 }
 

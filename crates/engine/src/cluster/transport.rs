@@ -87,7 +87,7 @@ impl Transport {
             self.0.unknown.fetch_add(1, Ordering::Relaxed);
             debug!(
                 to = to.0,
-                "a message to a node without a known address was dropped"
+                "dropped message to a node with an unknown address"
             );
             return;
         };

@@ -77,7 +77,7 @@ impl Applier {
         if let Some(sender) = &self.work
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(work)
         {
-            panic!("more than {WORK_MAX} ranges wait to be applied: the core's limit was passed");
+            panic!("more than {WORK_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit");
         }
         // A closed queue means that the applier has failed, which it has already reported to the loop.
     }
@@ -88,7 +88,7 @@ impl Applier {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("the thread that applies the log panicked: report this");
+            tracing::error!("the apply thread panicked: please report this bug");
         }
     }
 }
@@ -132,7 +132,7 @@ impl Worker {
         if let Err(error) = self.parts.state.sync() {
             tracing::error!(
                 %error,
-                "the state could not be synced before the stop: the next start applies the last log entries again"
+                "failed to sync the state before shutdown: the last log entries will be reapplied at the next start"
             );
         }
     }
@@ -230,7 +230,7 @@ impl Worker {
                         syncing.store(false, Ordering::Release);
                         return;
                     }
-                    Err(error) => NodeEvent::Failed(format!("the state could not be synced: {error}")),
+                    Err(error) => NodeEvent::Failed(format!("failed to sync the state: {error}")),
                 };
                 syncing.store(false, Ordering::Release);
                 // The send fails if the loop has ended; then the log is not cut any more.
@@ -240,7 +240,7 @@ impl Worker {
             self.syncing.store(false, Ordering::Release);
             tracing::warn!(
                 %error,
-                "no thread could be started to sync the state, so the log is not shortened yet: this is tried again"
+                "failed to start the state sync thread, so log compaction is delayed; will retry"
             );
         }
     }
@@ -249,7 +249,7 @@ impl Worker {
         tracing::info!(
             index = meta.last.index.0,
             size_bytes = meta.size_bytes,
-            "installing a snapshot"
+            "installing snapshot"
         );
         let Some(events) = self.install_with_room(&meta)? else {
             return Ok(());
@@ -272,7 +272,7 @@ impl Worker {
             };
             if !std::mem::replace(&mut is_logged, true) {
                 tracing::error!(
-                    "the leader's snapshot cannot be installed, and this node stays behind until it is: {no_room}"
+                    "cannot install the leader's snapshot, so this node cannot catch up: {no_room}"
                 );
             }
             std::thread::sleep(ROOM_POLL);
@@ -299,7 +299,7 @@ impl Worker {
                 Err(error) => {
                     tracing::error!(
                         %error,
-                        "no snapshot of the state could be written: this is tried again when one is needed"
+                        "failed to write snapshot; will retry when one is needed"
                     );
                     None
                 }
@@ -311,7 +311,7 @@ impl Worker {
         if let Err(error) = spawned {
             tracing::error!(
                 %error,
-                "no thread could be started to write a snapshot: this is tried again when one is needed"
+                "failed to start the snapshot thread; will retry when a snapshot is needed"
             );
             self.snapshotting.store(false, Ordering::Release);
             self.send_event(NodeEvent::SnapshotMade(None));

@@ -35,16 +35,16 @@ pub enum ProposeError {
     #[error("disk space is low: nothing was written; free space on the data volume")]
     LowOnSpace,
     /// The command is larger than an entry may be. Nothing was written.
-    #[error("the write is larger than the limit")]
+    #[error("the write exceeds the size limit")]
     TooLarge,
     /// The node is stopping. Nothing was written; another node can take the write.
     #[error("the node is stopping: nothing was written, try another node")]
     Stopping,
     /// The log failed (disk). Nothing was written by this attempt.
-    #[error("the log of this node has failed ({0}): it takes no writes")]
+    #[error("the raft log of this node has failed ({0}): writes are rejected")]
     Failed(String),
     /// The write may or may not have happened.
-    #[error("the outcome is unknown: the write may have happened")]
+    #[error("the outcome is unknown: the write may have been applied")]
     Unknown,
 }
 
@@ -52,13 +52,13 @@ pub enum ProposeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// No leader confirmed by a quorum answered before the deadline.
-    #[error("no leader with a quorum answered in time")]
+    #[error("timed out waiting for a leader with a quorum")]
     NoLeader,
     /// A leader is known, but this node had not applied the necessary entries before the deadline.
-    #[error("this node has more to do than it can do in time: ask again, or ask another node")]
+    #[error("this node is overloaded and did not catch up in time: try again, or try another node")]
     Late,
     /// Too many readers are waiting.
-    #[error("too many readers wait")]
+    #[error("too many pending reads")]
     Overloaded,
     /// The node is stopping or has failed.
     #[error("the node is stopping")]

@@ -30,8 +30,8 @@ impl Loader {
                 let work = AssertUnwindSafe(|| read(&reader, &snapshots, load.what));
                 let event = match catch_unwind(work) {
                     Ok(Ok(result)) => NodeEvent::Loaded { id: load.id, result },
-                    Ok(Err(error)) => NodeEvent::Failed(format!("the log could not be read: {error}")),
-                    Err(panic) => NodeEvent::Failed(panicked("the reader of the log", &*panic)),
+                    Ok(Err(error)) => NodeEvent::Failed(format!("failed to read the raft log: {error}")),
+                    Err(panic) => NodeEvent::Failed(panicked("the log reader", &*panic)),
                 };
                 if events.blocking_send(event).is_err() {
                     return;
@@ -54,7 +54,7 @@ impl Loader {
             && let Err(mpsc::error::TrySendError::Full(load)) = sender.try_send(load)
         {
             panic!(
-                "more than {LOADS_MAX} loads wait, the last {:?}: the core asks without end",
+                "more than {LOADS_MAX} log reads are pending (last: {:?}): the raft core exceeded its limit",
                 load.id
             );
         }
@@ -65,7 +65,7 @@ impl Loader {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("the thread that reads the log for other nodes panicked: report this");
+            tracing::error!("the log reader thread panicked: please report this bug");
         }
     }
 }

@@ -345,7 +345,7 @@ impl Node {
             // healthy: it answers all waiting callers, and the server stops.
             let work = AssertUnwindSafe(|| self.take_turn(&mut turn));
             if let Err(panic) = catch_unwind(work) {
-                self.fail(panicked("the core", &*panic));
+                self.fail(panicked("the raft core", &*panic));
             }
             if self.failure.is_some() {
                 break;
@@ -504,7 +504,7 @@ impl Node {
                     tracing::info!(
                         index = meta.last.index.0,
                         size_bytes = meta.size_bytes,
-                        "a snapshot was made"
+                        "created snapshot"
                     );
                 }
                 self.raft.step(Input::SnapshotMade(meta));
@@ -533,15 +533,15 @@ impl Node {
                         index,
                         leader,
                         reason,
-                        "the leader's snapshot arrived damaged: it was discarded and is requested again. If this \
-                         repeats, check the memory and the disk of the leader"
+                        "discarded a corrupt snapshot from the leader and requested it again. If this repeats, check \
+                         the memory and disk of the leader"
                     );
                 }
             }
             SnapshotRefusal::NoRoom(no_room) if is_news => tracing::error!(
                 index,
                 leader,
-                "the leader's snapshot cannot be received, and this node stays behind until it is: {no_room}"
+                "cannot receive the leader's snapshot, so this node cannot catch up: {no_room}"
             ),
             SnapshotRefusal::NoRoom(_) => {}
         }
@@ -551,7 +551,7 @@ impl Node {
     fn fail(&mut self, reason: String) {
         tracing::error!(
             reason,
-            "the node has failed: it accepts no writes, no longer votes, and stops"
+            "the node has failed: it rejects writes, no longer votes, and is shutting down"
         );
         // Only the first failure is kept, since it causes the later ones.
         self.failure.get_or_insert(reason);
@@ -761,7 +761,7 @@ impl Node {
             self.loader.stop();
         });
         if joined.await.is_err() {
-            tracing::error!("the threads of the log did not end properly: the next start checks the log");
+            tracing::error!("the log threads did not stop cleanly: the log will be checked at the next start");
         }
     }
 }
@@ -789,7 +789,7 @@ pub(super) fn panicked(what: &str, panic: &(dyn Any + Send)) -> String {
         .map(String::as_str)
         .or_else(|| panic.downcast_ref::<&str>().copied())
         .unwrap_or("no message");
-    format!("internal error in {what} ({said}): restart the node and report this")
+    format!("internal error in {what} ({said}): restart the node and report this bug")
 }
 
 fn proposal(ready: Ready) -> Proposal {
@@ -816,7 +816,7 @@ fn start_log(
             }
             Completion::SnapshotRefused { meta, reason } => NodeEvent::SnapshotRefused { meta, reason },
             Completion::Space(space) => NodeEvent::Space(space),
-            Completion::Failed(error) => NodeEvent::Failed(format!("the log: {error}")),
+            Completion::Failed(error) => NodeEvent::Failed(format!("raft log error: {error}")),
         };
         send_event(&events, event);
     })
@@ -868,7 +868,7 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
                 if refusals == REFUSALS_LOGGED_AFTER {
                     tracing::warn!(
                         ?refusal,
-                        "this node cannot write yet: its session is refused, and it keeps trying"
+                        "this node cannot write yet: its session was rejected; retrying"
                     );
                 }
                 tokio::time::sleep(TICK * 5).await;

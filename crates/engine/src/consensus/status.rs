@@ -75,12 +75,12 @@ fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(
             since_boot = since.0,
-            "this node may have lost what it acknowledged: its leader knows of log entries that are missing here. The \
-             end of its log was damaged, or its data folder was replaced by an older copy. Its votes do not count \
-             until it has caught up with the leader. Check the disk"
+            "this node may have lost acknowledged writes: the leader reports log entries that this node no longer \
+             has. The end of its log was corrupted, or its data directory was replaced by an older copy. Its votes \
+             do not count until it has caught up with the leader. Check the disk"
         ),
         (Some(_), None) => tracing::warn!(
-            "this node has caught up with everything that it had acknowledged: its votes count again"
+            "this node has recovered all entries that it had acknowledged: its votes count again"
         ),
         _ => {}
     }
@@ -93,13 +93,14 @@ fn log_conflict(before: Option<Conflict>, now: Option<Conflict>) {
             own_term = conflict.own_term.0,
             leader_term = conflict.leader_term.0,
             leader = conflict.leader.0,
-            "the committed data of this node differs from that of its leader: one of their data folders was replaced \
-             by an older copy, or a loss was accepted there. Acknowledged writes may exist only on this node. It keeps \
-             its data and accepts nothing more from that leader. Export what the other nodes lack from this node, \
-             remove it with `rnacos cluster remove`, and start it on an empty data folder with RNACOS_RAFT_JOIN_ADDR"
+            "the committed data of this node differs from that of the leader: one of their data directories was \
+             replaced by an older copy, or data loss was accepted there. Acknowledged writes may exist only on this \
+             node. It keeps its data and rejects new entries from that leader. Export the data that the other nodes \
+             are missing from this node, remove it with `rnacos cluster remove`, and start it on an empty data \
+             directory with RNACOS_RAFT_JOIN_ADDR"
         ),
         None if before.is_some() => {
-            tracing::warn!("the committed data of this node equals that of its leader again");
+            tracing::warn!("the committed data of this node matches that of the leader again");
         }
         _ => {}
     }

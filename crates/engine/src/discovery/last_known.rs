@@ -84,16 +84,16 @@ impl Keeper {
             tracing::warn!(
                 %error,
                 path = %path.display(),
-                "some instances saved by the last run cannot be read: they are missing until their clients register \
-                 again"
+                "failed to read some instances saved by the previous run: they are missing until their clients \
+                 register again"
             );
         }
         let opened = opened.unwrap_or_else(|error| {
             tracing::warn!(
                 %error,
                 path = %path.display(),
-                "the instances saved by the last run cannot be read: they are missing until their clients register \
-                 again"
+                "failed to read the instances saved by the previous run: they are missing until their clients \
+                 register again"
             );
             None
         });
@@ -131,7 +131,7 @@ impl Keeper {
                     tracing::error!(
                         %error,
                         path = %self.path.display(),
-                        "instances cannot be saved for the next start: check the disk. This is tried again"
+                        "failed to save instances for the next start; will retry. Check the disk"
                     );
                 }
                 None
@@ -240,7 +240,7 @@ impl Discovery {
             let round = tokio::task::spawn_blocking(move || this.keep_now());
             if round.await.is_err() {
                 tracing::error!(
-                    "instances are no longer saved for the next start, because the thread panicked: report this"
+                    "stopped saving instances for the next start because the thread panicked: please report this bug"
                 );
                 self.lock().distro.set_kept(None);
                 return;
@@ -271,8 +271,8 @@ impl Discovery {
             if let Err(error) = shared.registry.apply(now_ms, batch) {
                 tracing::warn!(
                     %error,
-                    "some instances saved by the last run cannot be restored: they are missing until their clients \
-                     register again"
+                    "failed to restore some instances saved by the previous run: they are missing until their \
+                     clients register again"
                 );
             }
         }

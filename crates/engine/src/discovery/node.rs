@@ -543,8 +543,8 @@ impl Discovery {
                 let renewed = tokio::task::spawn_blocking(move || this.renew(known));
                 if renewed.await.is_err() {
                     tracing::error!(
-                        "the last timestamp of the service registry was not written, because the thread panicked: \
-                         report this"
+                        "failed to write the last timestamp of the service registry because the thread panicked: \
+                         please report this bug"
                     );
                 }
             }
@@ -604,8 +604,8 @@ impl Discovery {
     fn woke_late(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
         tracing::warn!(
             late_ms,
-            "this process did not run for a while (paused or overloaded): requests that other nodes forwarded in the \
-             meantime are dropped"
+            "this process was stalled (paused or overloaded): dropping the requests that other nodes forwarded \
+             during that time"
         );
         if let Some(links) = self.hub.get() {
             links.reset(LinkKind::Forward);
@@ -617,8 +617,8 @@ impl Discovery {
             return false;
         }
         tracing::warn!(
-            "the other nodes may have dropped the instances of this node while it was suspended: its service registry \
-             starts again, and clients register again"
+            "the other nodes may have removed the instances of this node while it was suspended: restarting its \
+             service registry, so clients will register again"
         );
         if let Some(links) = self.hub.get() {
             links.reset(LinkKind::Distro);

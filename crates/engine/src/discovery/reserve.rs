@@ -59,9 +59,8 @@ impl Reserve {
             Err(error) => {
                 tracing::error!(
                     %error,
-                    "the file `naming` in the data folder, which has the last timestamp of the service registry, \
-                     cannot be read: timestamps continue from the system clock, and the node waits for the clients of \
-                     its last run"
+                    "failed to read the last timestamp of the service registry from the file `naming` in the data \
+                     directory: using the system clock, and waiting for the clients of the previous run"
                 );
                 Watermark {
                     reserved: 0,
@@ -131,8 +130,8 @@ impl Reserve {
                 self.failed = true;
                 tracing::error!(
                     %error,
-                    "the last timestamp of the service registry cannot be written to the file `naming` in the data \
-                     folder: check the disk. This is tried again"
+                    "failed to write the last timestamp of the service registry to the file `naming` in the data \
+                     directory; will retry. Check the disk"
                 );
             }
             Err(_) => {}

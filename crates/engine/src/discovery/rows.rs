@@ -123,7 +123,7 @@ impl Discovery {
                 shared.fed = Fed::No;
                 tracing::error!(
                     %error,
-                    "persistent instances cannot be read, so queries for services are refused: this is tried again"
+                    "failed to read persistent instances, so service queries are rejected; will retry"
                 );
             }
         }

@@ -22,10 +22,10 @@ use domain::naming::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The frame is not valid protobuf.
-    #[error("this is not a message of the service registry: {0}")]
+    #[error("failed to decode service registry message: {0}")]
     Protobuf(#[from] prost::DecodeError),
     /// The frame contains an impossible value.
-    #[error("a message of the service registry has {0}")]
+    #[error("invalid service registry message: {0}")]
     Impossible(&'static str),
 }
 
@@ -210,19 +210,19 @@ fn of_wire(origin: pb::Origin) -> Origin {
 }
 
 fn origin(origin: Option<pb::Origin>) -> Result<Origin, WireError> {
-    origin.map(of_wire).ok_or(WireError::Impossible("no origin"))
+    origin.map(of_wire).ok_or(WireError::Impossible("missing origin"))
 }
 
 fn bucket(bucket: u32) -> Result<usize, WireError> {
     let bucket = bucket as usize;
-    let impossible = WireError::Impossible("a bucket that does not exist");
+    let impossible = WireError::Impossible("bucket out of range");
     (bucket < BUCKETS).then_some(bucket).ok_or(impossible)
 }
 
 fn buckets(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
     // Each bucket is answered with all its records.
     if asked.len() > BUCKETS {
-        return Err(WireError::Impossible("more buckets than there are"));
+        return Err(WireError::Impossible("too many buckets"));
     }
     asked.into_iter().map(bucket).collect()
 }
@@ -263,7 +263,7 @@ fn heard(heard: pb::Heard) -> Result<Heard, WireError> {
         origin: origin(heard.origin)?,
         known: Revision(heard.known),
         newest: Revision(heard.newest.max(heard.known)),
-        sums: sums.map_err(|_| WireError::Impossible("a digest of another size"))?,
+        sums: sums.map_err(|_| WireError::Impossible("invalid digest size"))?,
         silent_ms: heard.silent_ms,
         absent_ms: heard.absent_ms,
     })
@@ -278,7 +278,7 @@ fn service_to_wire(key: &ServiceKey) -> pb::Service {
 }
 
 fn service(service: Option<pb::Service>) -> Result<ServiceKey, WireError> {
-    let service = service.ok_or(WireError::Impossible("no service"))?;
+    let service = service.ok_or(WireError::Impossible("missing service"))?;
     let namespace = NamespaceId::new(&service.namespace);
     Ok(ServiceKey::new(&namespace, &service.group, &service.name))
 }
@@ -291,7 +291,7 @@ fn stamp_to_wire((service, stamp): &(ServiceKey, Stamp)) -> pb::ServiceStamp {
 }
 
 fn endpoint(ip: &str, port: u32, cluster: &str) -> Result<Endpoint, WireError> {
-    let port = u16::try_from(port).map_err(|_| WireError::Impossible("a port above 65535"))?;
+    let port = u16::try_from(port).map_err(|_| WireError::Impossible("port above 65535"))?;
     Ok(Endpoint::exact(ip, port, cluster))
 }
 
@@ -387,7 +387,7 @@ fn delta_of_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta) -
         }
         Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
             if owner != Owner::Beats {
-                return Err(WireError::Impossible("a tombstone that a connection keeps alive"));
+                return Err(WireError::Impossible("tombstone owned by a connection"));
             }
             Some(Body::Tombstone { keep_ms })
         }
@@ -418,7 +418,7 @@ fn instance_to_wire(instance: &Instance) -> pb::Instance {
 
 fn instance_of_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     if !instance.weight.is_finite() {
-        return Err(WireError::Impossible("a weight that is not a number"));
+        return Err(WireError::Impossible("weight is not a finite number"));
     }
     let pairs = instance.metadata.into_iter();
     Ok(Instance {
@@ -436,7 +436,7 @@ fn live_to_wire(instance: &Instance, healthy: bool) -> pb::Live {
 }
 
 fn live_of_wire(live: pb::Live) -> Result<(Instance, bool), WireError> {
-    let instance = live.instance.ok_or(WireError::Impossible("no instance"))?;
+    let instance = live.instance.ok_or(WireError::Impossible("missing instance"))?;
     Ok((instance_of_wire(instance)?, !live.unhealthy))
 }
 

@@ -35,7 +35,7 @@ const HANG_UP_WITHIN: Duration = Duration::from_secs(1);
 /// Answer to clients that use TLS without the certificate that they need.
 const CERTIFICATE_ONLY: GrpcStatus = GrpcStatus {
     code: "16",
-    message: "clients of this node need a certificate of its authority (RNACOS_TLS_CLIENT_CA_FILE)",
+    message: "a client certificate signed by a trusted CA is required (RNACOS_TLS_CLIENT_CA_FILE)",
 };
 
 /// Completes when the connection has ended. Dropping it closes the connection.
@@ -166,7 +166,7 @@ impl ConnectionTask {
                 }
                 self.http.set_target_window_size(PEER_WINDOW_BYTES);
                 if let Err(error) = self.http.set_initial_window_size(PEER_WINDOW_BYTES) {
-                    debug!("the window of a peer stays small: {error}");
+                    debug!("failed to increase the flow control window of a peer: {error}");
                 }
             }
             Standing::Failed => self.drain(self.server.limits.drain_within),
@@ -212,7 +212,7 @@ impl ConnectionTask {
                     self.server.metrics.kept_out.fetch_add(1, Ordering::Relaxed);
                 }
                 let why = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
-                self.server.complain(self.line.remote, "was refused", &why);
+                self.server.complain(self.line.remote, "was rejected", &why);
                 self.drain(HANG_UP_WITHIN);
             }
             Err(exchange) if self.line.lacks_certificate() && !self.is_peer => {
@@ -220,8 +220,8 @@ impl ConnectionTask {
                 if !self.draining {
                     self.server.metrics.uncertified.fetch_add(1, Ordering::Relaxed);
                 }
-                let why = "it has no valid certificate from an authority in RNACOS_TLS_CLIENT_CA_FILE";
-                self.server.complain(self.line.remote, "was refused", &why);
+                let why = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
+                self.server.complain(self.line.remote, "was rejected", &why);
                 self.drain(HANG_UP_WITHIN);
             }
             Err(exchange) => {
@@ -295,9 +295,9 @@ impl Future for ConnectionTask {
                 Poll::Ready(Some(Ok(exchange))) => this.dispatch(own, exchange),
                 Poll::Ready(Some(Err(error))) => {
                     if error.is_io() {
-                        debug!(remote = %this.line.remote, "connection: {error}");
+                        debug!(remote = %this.line.remote, "connection error: {error}");
                     } else {
-                        this.server.complain(this.line.remote, "broke HTTP/2", &error);
+                        this.server.complain(this.line.remote, "failed with an HTTP/2 protocol error", &error);
                     }
                     return Poll::Ready(());
                 }

@@ -259,7 +259,7 @@ async fn prepare_socket(stream: TcpStream, tls: Option<&Tls>, line: &Line) -> io
     let Some(tls) = tls else {
         return Err(io::Error::new(
             io::ErrorKind::Unsupported,
-            "TLS, and this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)",
+            "the client uses TLS, but this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)",
         ));
     };
     let accepted = tls.accept_node_or_client(stream).await?;

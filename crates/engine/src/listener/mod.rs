@@ -168,10 +168,10 @@ pub struct BindError {
 fn advice(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
-            "another process listens there; stop it or set RNACOS_GRPC_PORT to a free port".to_owned()
+            "the port is in use by another process; stop it or set RNACOS_GRPC_PORT to a free port".to_owned()
         }
-        io::ErrorKind::AddrNotAvailable => "this machine has no such address".to_owned(),
-        io::ErrorKind::PermissionDenied => "ports below 1024 need a privilege".to_owned(),
+        io::ErrorKind::AddrNotAvailable => "the address is not available on this machine".to_owned(),
+        io::ErrorKind::PermissionDenied => "ports below 1024 require elevated privileges".to_owned(),
         _ => error.to_string(),
     }
 }
@@ -394,7 +394,7 @@ impl Server {
                 let accepted = self.take_backlog(&tcp, &mut arrivals).await;
                 while let Some(Arrival { remote, .. }) = arrivals.overdue(clock::now()) {
                     self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-                    self.complain(remote, "was refused", &"too many clients connect at once");
+                    self.complain(remote, "was rejected", &"too many clients are connecting at the same time");
                 }
                 let served = std::iter::from_fn(|| arrivals.next()).take(ACCEPTS_PER_TURN);
                 served.for_each(|arrival| self.begin(arrival));
@@ -403,7 +403,7 @@ impl Server {
                     self.metrics.accept_errors.fetch_add(1, Ordering::Relaxed);
                     if let Some(silent) = self.failures.note((), clock::now()) {
                         let why = process::not_accepted(&error);
-                        warn!(silent, "connections to the gRPC port cannot be accepted: {why}");
+                        warn!(silent, "failed to accept connections on the gRPC port: {why}");
                     }
                     sleep(Duration::from_millis(100)).await;
                 }
@@ -546,7 +546,7 @@ impl Server {
             }
             // Nothing is wrong: it has ended before it began, as the checks of load balancers and stopping nodes do.
             Ok(Err(error)) if is_hang_up(&error) => {
-                debug!(remote = %line.remote, "a connection ended unused")
+                debug!(remote = %line.remote, "connection closed before its first request")
             }
             Ok(Err(error)) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
@@ -557,7 +557,7 @@ impl Server {
                 self.complain(
                     line.remote,
                     "was closed before its first request",
-                    &"nothing arrived in time",
+                    &"timed out waiting for data",
                 );
             }
         }
@@ -568,19 +568,19 @@ impl Server {
         self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
         let reason = if self.usual_count() >= self.connections_max() {
             format!(
-                "{} connections are open, which is the maximum (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
+                "the limit of {} open connections has been reached (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
                 self.usual_count()
             )
         } else {
             self.files.refusal()
         };
-        self.complain(remote, "was refused", &reason);
+        self.complain(remote, "was rejected", &reason);
     }
 
     /// Logs a violation once a minute for each address.
     fn complain(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
         if let Some(silent) = self.nonsense.note(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "a connection to the gRPC port {what}: {why}");
+            warn!(%remote, silent, "gRPC connection {what}: {why}");
         }
     }
 
@@ -699,7 +699,7 @@ const TOO_MANY: GrpcStatus = GrpcStatus {
 };
 const TLS_ONLY: GrpcStatus = GrpcStatus {
     code: "7",
-    message: "clients of this node use TLS (RNACOS_GRPC_TLS_REQUIRED)",
+    message: "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)",
 };
 const STOPPING: GrpcStatus = GrpcStatus {
     code: "14",

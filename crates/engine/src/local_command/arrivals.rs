@@ -29,7 +29,7 @@ impl Arrivals {
     pub fn of(folder: &Path) -> io::Result<Arrivals> {
         let reports = Renames::of(folder);
         if let Err(error) = &reports {
-            tracing::debug!(%error, "the system does not report new files");
+            tracing::debug!(%error, "file system notifications are not available");
         }
         let arrived = Arc::new(Notify::new());
         let listener = Arc::downgrade(&arrived);
@@ -53,7 +53,7 @@ fn watch(mut reports: Option<&Renames>, listener: &Weak<Notify>) {
         match reports.map(|reports| reports.wait(BESIDE_REPORTS)) {
             Some(Ok(())) => {}
             Some(Err(error)) => {
-                tracing::warn!(%error, "the system no longer reports new files: the data folder is polled instead");
+                tracing::warn!(%error, "file system notifications failed; polling the data directory instead");
                 reports = None;
             }
             None => std::thread::sleep(WITHOUT_REPORTS),

@@ -92,12 +92,12 @@ pub fn not_accepted(error: &std::io::Error) -> String {
         Some(FileLimit::Process) => {
             platform::open_files_max().map_or("none".to_owned(), |limit| limit.to_string())
         }
-        Some(FileLimit::Machine) => "that of the machine, fs.file-max".to_owned(),
+        Some(FileLimit::Machine) => "system-wide, fs.file-max".to_owned(),
         None => return error.to_string(),
     };
     format!(
-        "no file descriptor is free (limit: {limit}); they wait until others close. Raise the limit of open files: \
-         LimitNOFILE= for systemd, `ulimit -n` in a shell"
+        "out of file descriptors (limit: {limit}); new connections wait until others close. Raise the open file \
+         limit: LimitNOFILE= for systemd, `ulimit -n` in a shell"
     )
 }
 

@@ -108,7 +108,7 @@ impl Probes {
             if instance && !self.has_logged_off.swap(true, Ordering::Relaxed) {
                 tracing::info!(
                     "health checks are disabled (RNACOS_NAMING_HEALTH_CHECKS): persistent instances keep the health \
-                     with which they were registered"
+                     status with which they were registered"
                 );
             }
             return;
@@ -133,8 +133,8 @@ impl Probes {
     fn warn_of_mysql(&self) {
         if self.lock().mysql_seen > 0 && !self.has_warned_of_mysql.swap(true, Ordering::Relaxed) {
             tracing::warn!(
-                "health checks of type MYSQL are never executed: the health of such instances only changes with \
-                 PUT /v1/ns/health"
+                "health checks of type MYSQL are not supported: the health status of these instances changes only \
+                 with PUT /v1/ns/health"
             );
         }
     }
@@ -173,7 +173,7 @@ impl Probes {
                     // A bug: the instance is not checked again until the settings of its cluster change.
                     Err(error) => tracing::error!(
                         %error,
-                        "a health check panicked: its instance is not checked until the settings of its cluster change"
+                        "health check panicked: the instance will not be checked until its cluster settings change"
                     ),
                 },
                 () = reported(&mut work.reporting) => work.reporting = None,
@@ -220,8 +220,9 @@ impl Probes {
             tracing::warn!(
                 %service,
                 %endpoint,
-                "this instance is not checked, because RNACOS_NAMING_HEALTH_CHECKS, RNACOS_NAMING_HEALTH_CHECK_NETWORKS \
-                 or RNACOS_NAMING_HEALTH_CHECK_PORTS forbids it. Further instances are not logged"
+                "skipping health checks of this instance: not allowed by RNACOS_NAMING_HEALTH_CHECKS, \
+                 RNACOS_NAMING_HEALTH_CHECK_NETWORKS or RNACOS_NAMING_HEALTH_CHECK_PORTS. Other skipped instances \
+                 are not logged"
             );
         }
         let changed = self.lock().found(self.now_ms(), probe, found);
@@ -241,10 +242,10 @@ impl Probes {
         while batch.len() < self.parts.report_max
             && let Some(((service, endpoint), healthy)) = work.waiting.pop_first()
         {
-            tracing::debug!(%service, %endpoint, healthy, "the health of an instance has changed");
+            tracing::debug!(%service, %endpoint, healthy, "instance health changed");
             batch.push((service, endpoint, healthy));
         }
-        tracing::info!(count = batch.len(), "the health of instances has changed");
+        tracing::info!(count = batch.len(), "health status of instances changed");
         work.reporting = Some((self.parts.report)(batch));
     }
 

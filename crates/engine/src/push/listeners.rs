@@ -98,7 +98,7 @@ impl Back {
 
 /// An index in half the memory. Four billion names or watchers would need terabytes.
 fn narrow(index: usize) -> u32 {
-    u32::try_from(index).expect("fewer than four billion")
+    u32::try_from(index).expect("the index fits in a u32")
 }
 
 #[derive(Debug)]
@@ -196,7 +196,7 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let (at, position) = (watch.key as usize, watch.position as usize);
         let key = &mut self.keys[at];
         let back = key.watches.swap_remove(position);
-        assert!(back == Back::new(watcher, slot), "the two sides disagree");
+        assert!(back == Back::new(watcher, slot), "the listener index and the watcher are inconsistent");
         if let Some(moved) = key.watches.get(position) {
             self.watchers[moved.watcher as usize].watches[moved.slot as usize].position = watch.position;
         }

@@ -26,7 +26,7 @@ use domain::seeded::{self, Bug};
 
 /// Error: there is no room for another subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this node, or this connection, has as many subscriptions as it may")]
+#[error("the subscription limit of this node or connection has been reached")]
 pub struct TooManySubscriptions;
 
 /// Something that a client's task has to do.

@@ -100,18 +100,18 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         "auto" => Ok(Guarded::FromFirstAdministrator),
         text => value::boolean(text)
             .map(guarded)
-            .map_err(|_| "auto, true or false is expected".to_owned()),
+            .map_err(|_| "expected auto, true or false".to_owned()),
     };
     let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
         "observe" => Ok(Guarded::FromFirstAdministrator),
         text => value::boolean(text)
             .map(guarded)
-            .map_err(|_| "observe, true or false is expected".to_owned()),
+            .map_err(|_| "expected observe, true or false".to_owned()),
     };
     let policy = |text: &str| match text {
         "default" => Ok(true),
         "none" => Ok(false),
-        _ => Err("default or none is expected".to_owned()),
+        _ => Err("expected default or none".to_owned()),
     };
     let keys = |text: &str| {
         TokenKeys::parse(text)
@@ -156,7 +156,7 @@ fn guarded(always: bool) -> Guarded {
 fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     let user = sources.take_optional("RNACOS_INIT_ADMIN_USERNAME", value::text);
     if user.is_some() && !sources.has(PASSWORD) {
-        sources.mistake(PASSWORD, "the first administrator needs a password");
+        sources.mistake(PASSWORD, "the first administrator requires a password");
     }
     // A node that has run with such a password goes on without it.
     let is_new = !sources.stored().has_data;
@@ -181,7 +181,7 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
             Some(_) => "RNACOS_SERVER_IDENTITY_VALUE",
             None => "RNACOS_SERVER_IDENTITY_KEY",
         };
-        sources.mistake(missing, "header and value of the server identity belong together");
+        sources.mistake(missing, "set both RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE");
     }
     let pair = header.zip(value);
     let is_known = pair.as_ref().is_some_and(|(header, value)| {
@@ -193,7 +193,8 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
         }
         sources.mistake(
             "RNACOS_SERVER_IDENTITY_VALUE",
-            "this pair stands in every tutorial of Nacos and would open the server to everybody: choose another value",
+            "this key and value are published in Nacos tutorials, so anyone could access the server: choose another \
+             value",
         );
     }
     pair

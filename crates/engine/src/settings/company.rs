@@ -63,7 +63,7 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let plain = oauth2::read(sources);
     let oidc = oidc::read(sources);
     if plain.is_some() && oidc.is_some() {
-        let expected = "RNACOS_OIDC_ISSUER names another provider: remove one of them";
+        let expected = "conflicts with RNACOS_OIDC_ISSUER, which configures another provider: remove one of them";
         sources.mistake(oauth2::ENABLE, expected);
     }
     let company = Company {
@@ -73,7 +73,7 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     };
     if !company.with_passwords && !company.is_used() {
         let expected =
-            "people could not log in: set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL too (docs/logins.md)";
+            "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/logins.md)";
         sources.mistake(PASSWORD_LOGIN, expected);
     }
     company
@@ -120,8 +120,7 @@ impl GroupRoles {
 /// `ROLE=GROUP;ROLE=GROUP`. Groups may have commas and equals signs.
 fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
     let expected = || {
-        "entries such as ROLE_ADMIN=ops;shop=/shop/dev are expected: a role, an equals sign, a group, and `;` between two \
-         entries"
+        "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev"
             .to_owned()
     };
     let mut roles = GroupRoles::default();
@@ -135,7 +134,7 @@ fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
         roles.by_group.push((role.into(), group.into()));
     }
     if roles.by_group.len() > MAPPED_ROLES_MAX {
-        return Err(format!("at most {MAPPED_ROLES_MAX} entries are expected"));
+        return Err(format!("expected at most {MAPPED_ROLES_MAX} entries"));
     }
     Ok(roles)
 }
@@ -146,7 +145,7 @@ fn role_of_r_nacos(text: &str) -> value::Parsed<Box<str>> {
         "manager" | "admin" | "0" => Ok(ADMINISTRATOR.into()),
         "developer" | "1" => Ok("developer".into()),
         "visitor" | "2" => Ok("visitor".into()),
-        _ => Err("MANAGER, DEVELOPER or VISITOR is expected".to_owned()),
+        _ => Err("expected MANAGER, DEVELOPER or VISITOR".to_owned()),
     }
 }
 
@@ -182,10 +181,10 @@ impl StoredSecret {
         };
         let wrong = |why: &dyn std::fmt::Display| io::Error::other(format!("{}: {why}", path.display()));
         let bytes = read_file(path).map_err(|error| wrong(&error))?;
-        let text = String::from_utf8(bytes).map_err(|_| wrong(&"it is not UTF-8"))?;
+        let text = String::from_utf8(bytes).map_err(|_| wrong(&"the file is not valid UTF-8"))?;
         let text = text.trim_end_matches(['\r', '\n']);
         if text.is_empty() {
-            return Err(wrong(&"it is empty"));
+            return Err(wrong(&"the file is empty"));
         }
         Ok(Secret::new(text.to_owned()))
     }
@@ -197,7 +196,7 @@ fn stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) 
     let path = sources.take_optional(file, value::text);
     match (text, path) {
         (Some(text), Some(_)) => {
-            sources.mistake(file, &format!("{name} is set too: remove one of them"));
+            sources.mistake(file, &format!("conflicts with {name}: remove one of them"));
             Some(StoredSecret::Text(text))
         }
         (Some(text), None) => Some(StoredSecret::Text(text)),

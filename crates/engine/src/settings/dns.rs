@@ -38,14 +38,14 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
         ];
         let given = others.into_iter().find(|name| sources.has(name));
         if let Some(name) = given.filter(|_| !sources.has("RNACOS_DNS_PORT")) {
-            sources.warn(format!("{name} has no effect: set RNACOS_DNS_PORT to answer DNS"));
+            sources.warn(format!("{name} has no effect: set RNACOS_DNS_PORT to enable DNS"));
         }
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
         sources.mistake(
             "RNACOS_DNS_PORT",
-            "a port other than those of HTTP and gRPC is expected",
+            "must differ from the HTTP and gRPC ports",
         );
     }
     Some(Dns {
@@ -63,8 +63,7 @@ fn namespaces(text: &str) -> value::Parsed<Namespaces> {
     let id = |id: &str| {
         match dns::is_labels(id) && !id.contains('.') {
         true => Ok(NamespaceId::new(id)),
-        false => Err("`*` or ids of namespaces such as public,dev are expected, each of at most 63 letters, digits, `-` \
-                      and `_`"
+        false => Err("expected `*` or namespace IDs such as public,dev, each with at most 63 letters, digits, `-` and `_`"
             .to_owned()),
     }
     };
@@ -77,7 +76,7 @@ fn suffix(text: &str) -> value::Parsed<String> {
     let name = name.strip_suffix('.').unwrap_or(name);
     if name.len() > SUFFIX_MAX || !dns::is_labels(name) {
         return Err(format!(
-            "a domain such as nacos or services.example.com is expected, of at most {SUFFIX_MAX} characters"
+            "expected a domain of at most {SUFFIX_MAX} characters, such as nacos or services.example.com"
         ));
     }
     Ok(name.to_ascii_lowercase())

@@ -56,7 +56,7 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
             file.remarks.push(format!("line {line}: {doubt}"));
         }
         if let Some(before) = lines_of.insert(name.clone(), line) {
-            let remark = format!("line {line}: {name} stands in line {before}, too: the last one counts");
+            let remark = format!("line {line}: {name} is also set on line {before}: the last value is used");
             file.remarks.push(remark);
         }
         file.values.insert(name.clone(), value.clone());
@@ -113,13 +113,14 @@ impl Setting {
         table::find(name)?;
         if value.starts_with(CURLY) || value.ends_with(CURLY) {
             return Some(format!(
-                "the typographic quotes belong to the value of {name}: use \" or ' to quote it"
+                "the value of {name} has typographic quotes, which are treated as part of the value: use \" or ' to \
+                 quote it"
             ));
         }
         (!plain && substitution(value)).then(|| {
             format!(
-                "{name} has a variable in its value, which is taken literally: write what it stands for (or put the \
-                 value into single quotes if the $ is meant)"
+                "the value of {name} contains a variable, which is not expanded: replace it with its value (or use \
+                 single quotes for a literal $)"
             )
         })
     }
@@ -143,12 +144,12 @@ fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
     let line = line.strip_prefix("export ").map_or(line, str::trim_start);
     let (name, value) = line
         .split_once('=')
-        .ok_or_else(|| "KEY=VALUE is expected".to_owned())?;
+        .ok_or_else(|| "expected KEY=VALUE".to_owned())?;
     let name = name.trim_end();
     let legal = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '.' || c == '-';
     if name.is_empty() || !name.chars().all(legal) {
         return Err(format!(
-            "{name:?} is not a valid name: letters, digits and _ are expected"
+            "{name:?} is not a valid name: use only letters, digits and _"
         ));
     }
     let value = value.trim_start();
@@ -156,7 +157,7 @@ fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
     let value = parse_value(value)?;
     if value.contains(char::REPLACEMENT_CHARACTER) {
         return Err(format!(
-            "the value of {name} is not UTF-8: save the file as UTF-8"
+            "the value of {name} is not valid UTF-8: save the file as UTF-8"
         ));
     }
     let name = name.to_owned();
@@ -212,7 +213,7 @@ fn in_double_quotes(text: &str) -> Result<(String, &str), String> {
                 Some('r') => value.push('\r'),
                 Some('t') => value.push('\t'),
                 Some(c @ ('"' | '\\' | '$' | '\'')) => value.push(c),
-                Some(other) => return Err(format!("\\{other} is not understood in double quotes")),
+                Some(other) => return Err(format!("unknown escape sequence \\{other} in double quotes")),
                 None => break,
             },
             _ => value.push(c),

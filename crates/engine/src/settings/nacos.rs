@@ -47,17 +47,16 @@ impl Carried {
         }
         let (sentences, names): (Vec<_>, Vec<_>) = self.refusals.iter().cloned().unzip();
         Some(format!(
-            "{}. If everybody may read and change everything, remove {} instead",
+            "{}. To allow anyone to read and change all data, remove {} instead",
             sentences.join("; "),
             names.join(" and ")
         ))
     }
 }
 
-const DATABASE: &str = "this server keeps all data in its own folder and does not read that database. To bring the data \
-                        over, run `rnacos import mysql URL` (docs/migration.md, \"From Nacos\")";
-const IDENTITY: &str = "nodes of this server do not need it. For scripts, set RNACOS_SERVER_IDENTITY_KEY and \
-                        RNACOS_SERVER_IDENTITY_VALUE";
+const DATABASE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
+     `rnacos import mysql URL` (docs/migration.md, \"From Nacos\")";
+const IDENTITY: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
 const VARIABLES: &[Variable] = &[
     Variable {
@@ -65,31 +64,32 @@ const VARIABLES: &[Variable] = &[
         asks: is_true,
         instead: &["RNACOS_ENABLE_OPEN_API_AUTH"],
         effect: Effect::Refused,
-        advice: "set RNACOS_ENABLE_OPEN_API_AUTH=true to require logins from applications, with \
-                 RNACOS_INIT_ADMIN_PASSWORD for the first administrator",
+        advice: "set RNACOS_ENABLE_OPEN_API_AUTH=true to require client authentication, and RNACOS_INIT_ADMIN_PASSWORD \
+             to create the first administrator",
     },
     Variable {
         names: &["NACOS_AUTH_ADMIN_ENABLE", "NACOS_CORE_AUTH_ADMIN_ENABLED"],
         asks: is_true,
         instead: &["RNACOS_ENABLE_ADMIN_AUTH", "RNACOS_INIT_ADMIN_PASSWORD"],
         effect: Effect::Refused,
-        advice: "set RNACOS_ENABLE_ADMIN_AUTH=true to require logins for administration, with \
-                 RNACOS_INIT_ADMIN_PASSWORD for the first administrator",
+        advice: "set RNACOS_ENABLE_ADMIN_AUTH=true to require authentication for the admin API, and \
+             RNACOS_INIT_ADMIN_PASSWORD to create the first administrator",
     },
     Variable {
         names: &["NACOS_AUTH_CONSOLE_ENABLE", "NACOS_CORE_AUTH_CONSOLE_ENABLED"],
         asks: is_false,
         instead: &["RNACOS_ENABLE_CONSOLE_AUTH"],
         effect: Effect::Warned,
-        advice: "the console needs a login. RNACOS_ENABLE_CONSOLE_AUTH=false opens it if RNACOS_SDK_HOST is a loopback \
-                 address",
+        advice: "the console requires a login. RNACOS_ENABLE_CONSOLE_AUTH=false disables the login if RNACOS_SDK_HOST is \
+             a loopback address",
     },
     Variable {
         names: &["NACOS_AUTH_TOKEN"],
         asks: is_set,
         instead: &["RNACOS_TOKEN_SECRET_KEY"],
         effect: Effect::Warned,
-        advice: "the cluster makes a secret for login tokens by itself. To choose one, set RNACOS_TOKEN_SECRET_KEY",
+        advice: "the cluster generates a secret for login tokens automatically. To use your own, set \
+             RNACOS_TOKEN_SECRET_KEY",
     },
     Variable {
         names: &["NACOS_AUTH_TOKEN_EXPIRE_SECONDS"],
@@ -117,15 +117,14 @@ const VARIABLES: &[Variable] = &[
         asks: |text| !text.eq_ignore_ascii_case("nacos"),
         instead: &["RNACOS_LDAP_URL", "RNACOS_OIDC_ISSUER"],
         effect: Effect::Warned,
-        advice: "users log in with the accounts of this server and, with the settings in docs/logins.md, with those of the \
-                 company",
+        advice: "users log in with local accounts, or with SSO and LDAP accounts as described in docs/logins.md",
     },
     Variable {
         names: &["NACOS_CORE_AUTH_LDAP_URL", "NACOS_PLUGIN_AUTH_LDAP_URL"],
         asks: is_set,
         instead: &["RNACOS_LDAP_URL"],
         effect: Effect::Warned,
-        advice: "set RNACOS_LDAP_URL. docs/logins.md has the replacement of each setting of the directory",
+        advice: "set RNACOS_LDAP_URL. docs/logins.md lists the replacement for each LDAP setting",
     },
     Variable {
         names: &[
@@ -135,7 +134,7 @@ const VARIABLES: &[Variable] = &[
         asks: is_set,
         instead: &["RNACOS_OIDC_ISSUER"],
         effect: Effect::Warned,
-        advice: "set RNACOS_OIDC_ISSUER. docs/logins.md has the replacement of each setting of the identity provider",
+        advice: "set RNACOS_OIDC_ISSUER. docs/logins.md lists the replacement for each OIDC setting",
     },
     Variable {
         names: &["NACOS_SERVERS"],
@@ -146,8 +145,8 @@ const VARIABLES: &[Variable] = &[
             "RNACOS_RAFT_AUTO_INIT",
         ],
         effect: Effect::Warned,
-        advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes. Otherwise each node founds a cluster of its \
-                 own",
+        advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes. Otherwise each node bootstraps its own \
+             cluster",
     },
     Variable {
         names: &["MEMBER_LIST"],
@@ -158,7 +157,7 @@ const VARIABLES: &[Variable] = &[
             "RNACOS_RAFT_AUTO_INIT",
         ],
         effect: Effect::Warned,
-        advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes, if it is meant for this server",
+        advice: "if it is intended for this server, set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
     },
     Variable {
         names: &["NACOS_SERVER_IP"],
@@ -183,22 +182,22 @@ const VARIABLES: &[Variable] = &[
         asks: |text| !matches!(text.trim_matches('/'), "" | "nacos"),
         instead: &[],
         effect: Effect::Warned,
-        advice: "all routes are served below /nacos and below /. Set the context path of clients to one of these, or let a \
-                 proxy replace the prefix",
+        advice: "all routes are served under both /nacos and /. Set the context path of clients to one of these, or \
+             rewrite the prefix in a proxy",
     },
     Variable {
         names: &["NACOS_CONSOLE_PORT"],
         asks: is_set,
         instead: &["RNACOS_HTTP_CONSOLE_PORT"],
         effect: Effect::Warned,
-        advice: "the console is on the HTTP port and on RNACOS_HTTP_CONSOLE_PORT",
+        advice: "the console is served on the HTTP port and on RNACOS_HTTP_CONSOLE_PORT",
     },
     Variable {
         names: &["NACOS_CONSOLE_UI_ENABLED"],
         asks: is_false,
         instead: &[],
         effect: Effect::Warned,
-        advice: "the console cannot be switched off. It needs a login",
+        advice: "the console cannot be disabled. It requires a login",
     },
     Variable {
         names: &["NACOS_CORE_PARAM_CHECK_ENABLED"],
@@ -212,7 +211,7 @@ const VARIABLES: &[Variable] = &[
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: "this server runs no plugins",
+        advice: "this server does not support plugins",
     },
     Variable {
         names: &["SPRING_DATASOURCE_PLATFORM"],
@@ -303,7 +302,7 @@ pub fn nacos_markdown() -> String {
                     ..
                 },
                 ..,
-            ] => "; with `true`, the server founds no cluster",
+            ] => "; with `true`, the server refuses to bootstrap a cluster",
             _ => "",
         };
         let advice = same.first().map_or("", |variable| variable.advice);

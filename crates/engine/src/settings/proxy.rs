@@ -51,7 +51,7 @@ impl Proxy {
 pub(super) fn direct_hosts(text: &str) -> value::Parsed<DirectHosts> {
     let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
     let entries = entries.map(entry).collect::<Option<_>>();
-    let expected = "a comma list of names, addresses and networks such as example.com,10.0.0.0/8 is expected";
+    let expected = "expected a comma-separated list of host names, IP addresses and CIDR ranges, such as example.com,10.0.0.0/8";
     entries.map(DirectHosts).ok_or_else(|| expected.to_owned())
 }
 

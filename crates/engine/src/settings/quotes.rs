@@ -45,14 +45,15 @@ impl Stored {
         let (from, to) = (for_shell(&quoted), for_shell(&folder));
         stored.warnings.push(if is_used {
             format!(
-                "an earlier version took the quotes in {name}={quoted} for a part of the path, and has left data in the folder \
-                 {from} of the working directory. They are not used, because {folder} has data too: delete them if nobody needs them"
+                "an earlier version treated the quotes in {name}={quoted} as part of the path, and left data in \
+                 {from} under the working directory. That data is not used, because {folder} also contains data: \
+                 delete it if it is no longer needed"
             )
         } else {
             format!(
-                "an earlier version took the quotes in {name}={quoted} for a part of the path. The data are in the folder {from} \
-                 of the working directory, and stay there until you move them: stop this node, run `mkdir -p {to} && cp -a \
-                 {from}/. {to}/ && mv {from} {from}.old` in that directory, and start the node again"
+                "an earlier version treated the quotes in {name}={quoted} as part of the path. The data is in {from} \
+                 under the working directory, and stays there until you move it: stop this node, run `mkdir -p {to} \
+                 && cp -a {from}/. {to}/ && mv {from} {from}.old` in the working directory, and start the node again"
             )
         });
         if !is_used {

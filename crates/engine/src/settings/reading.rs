@@ -61,7 +61,7 @@ impl Settings {
 
 fn memory(text: &str) -> value::Parsed<usize> {
     match value::bytes(text)? {
-        ..MEMORY_BYTES_MIN => Err("at least 64MiB are expected, with the unit, such as 24GiB".to_owned()),
+        ..MEMORY_BYTES_MIN => Err("expected a size of at least 64MiB with a unit, such as 24GiB".to_owned()),
         bytes => Ok(usize::try_from(bytes).unwrap_or(usize::MAX)),
     }
 }
@@ -78,11 +78,11 @@ fn ports(sources: &mut Sources) -> (u16, u16) {
     if derived.is_none() && !sources.has("RNACOS_GRPC_PORT") {
         sources.mistake(
             "RNACOS_HTTP_PORT",
-            "HTTP port + 1000 must be a port too: at most 64535, or set RNACOS_GRPC_PORT",
+            "the gRPC port (HTTP port + 1000) is out of range: use at most 64535, or set RNACOS_GRPC_PORT",
         );
     }
     if http_port == grpc_port && http_port != 0 {
-        sources.mistake("RNACOS_GRPC_PORT", "a port other than the HTTP port is expected");
+        sources.mistake("RNACOS_GRPC_PORT", "must differ from the HTTP port");
     }
     (http_port, grpc_port)
 }
@@ -95,21 +95,21 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
     if grpc_tls_required && grpc_tls.is_none() {
         sources.mistake(
             "RNACOS_GRPC_TLS_REQUIRED",
-            "nobody can use TLS without a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
+            "TLS requires a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
     let http_tls_required = sources.take("RNACOS_HTTP_TLS_REQUIRED", value::boolean, || false);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
         sources.mistake(
             "RNACOS_HTTP_TLS_REQUIRED",
-            "nobody can use TLS without a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
+            "TLS requires a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
         );
     }
     let authorities = sources.take_optional("RNACOS_TLS_CLIENT_CA_FILE", value::text);
     if authorities.is_some() && grpc_tls.is_none() && http_tls.is_none() {
         sources.mistake(
             "RNACOS_TLS_CLIENT_CA_FILE",
-            "no port serves TLS: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
+            "TLS is not enabled on any port: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
@@ -165,7 +165,7 @@ fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathB
         [certificate, _] => {
             let missing = if certificate.is_some() { 1 } else { 0 };
             let together = format!(
-                "certificate and key belong together: {} and {}",
+                "set both {} and {}",
                 names[0], names[1]
             );
             sources.mistake(names[missing], &together);
@@ -194,7 +194,7 @@ fn storage(sources: &mut Sources) -> Storage {
         .is_some_and(|token| token.expose().len() < BACKUP_TOKEN_BYTES_MIN)
     {
         sources.warn(format!(
-            "RNACOS_BACKUP_TOKEN has no effect: it needs at least {BACKUP_TOKEN_BYTES_MIN} characters"
+            "RNACOS_BACKUP_TOKEN has no effect: it must have at least {BACKUP_TOKEN_BYTES_MIN} characters"
         ));
     }
     Storage {
@@ -249,13 +249,15 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     if !members.is_empty() && (auto_init || join_address.is_some()) {
         sources.mistake(
             "RNACOS_RAFT_MEMBERS",
-            "it says who founds the cluster and who joins: leave out RNACOS_RAFT_AUTO_INIT and RNACOS_RAFT_JOIN_ADDR",
+            "this list determines which node bootstraps the cluster and which nodes join: remove \
+             RNACOS_RAFT_AUTO_INIT and RNACOS_RAFT_JOIN_ADDR",
         );
     }
     if auto_init && join_address.is_some() {
         sources.mistake(
             "RNACOS_RAFT_AUTO_INIT",
-            "a node either founds a cluster (RNACOS_RAFT_AUTO_INIT=true) or joins one (RNACOS_RAFT_JOIN_ADDR), not both",
+            "a node can either bootstrap a cluster (RNACOS_RAFT_AUTO_INIT=true) or join one (RNACOS_RAFT_JOIN_ADDR), \
+             not both",
         );
     }
     let token = sources.take_secret("RNACOS_CLUSTER_TOKEN", value::secret);
@@ -263,7 +265,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         "off" => Ok(None),
         "prefer" => Ok(Some(false)),
         "require" => Ok(Some(true)),
-        _ => Err("off, prefer or require is expected".to_owned()),
+        _ => Err("expected off, prefer or require".to_owned()),
     };
     let required = sources.take_optional("RNACOS_PEER_TLS", mode).flatten();
     let peer_tls = required.map(|required| PeerTls {
@@ -294,7 +296,7 @@ fn config(sources: &mut Sources) -> Config {
     let history = |text: &str| value::within(text, 1, 10_000);
     let consistency = |text: &str| {
         let consistency = Consistency::parse(&text.to_ascii_lowercase());
-        consistency.ok_or_else(|| "local or linearizable is expected".to_owned())
+        consistency.ok_or_else(|| "expected local or linearizable".to_owned())
     };
     let content_bytes_max = sources.take("RNACOS_CONFIG_MAX_CONTENT", content, || CONTENT_BYTES_MAX);
     let history_max = sources.take("RNACOS_CONFIG_HISTORY_MAX", history, || 100);
@@ -314,7 +316,7 @@ fn naming(sources: &mut Sources) -> Naming {
         "off" => Ok(HealthChecks::Off),
         "tcp" => Ok(HealthChecks::Tcp),
         "all" => Ok(HealthChecks::All),
-        _ => Err("off, tcp or all is expected".to_owned()),
+        _ => Err("expected off, tcp or all".to_owned()),
     };
     let keep = "RNACOS_NAMING_KEEP_EMPTY_SERVICES";
     let metadata = |text: &str| value::within(text, 1, METADATA_MOST).map(|n| n as usize);
@@ -340,7 +342,7 @@ fn operation(sources: &mut Sources, memory_bytes: usize) -> Operation {
     let format = |text: &str| match text.to_ascii_lowercase().as_str() {
         "text" => Ok(LogFormat::Text),
         "json" => Ok(LogFormat::Json),
-        _ => Err("text or json is expected".to_owned()),
+        _ => Err("expected text or json".to_owned()),
     };
     Operation {
         write_timeout: Duration::from_millis(sources.take("RNACOS_WRITE_TIMEOUT_MS", timeout, || 2_500)),

@@ -71,8 +71,8 @@ pub struct Mistakes(pub Vec<Mistake>);
 impl fmt::Display for Mistakes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.len() {
-            1 => writeln!(f, "a setting is wrong:")?,
-            n => writeln!(f, "{n} settings are wrong:")?,
+            1 => writeln!(f, "invalid setting:")?,
+            n => writeln!(f, "{n} invalid settings:")?,
         }
         for mistake in &self.0 {
             match &mistake.given {
@@ -135,7 +135,7 @@ impl Sources {
             Ok(text) => text,
             Err(error) if named.is_none() && error.kind() == std::io::ErrorKind::NotFound => return,
             Err(error) => {
-                let expected = format!("a readable text file of KEY=VALUE lines is expected ({error})");
+                let expected = format!("expected a readable text file with KEY=VALUE lines ({error})");
                 return self.mistakes.push(Mistake {
                     name: self.path.display().to_string(),
                     given: None,
@@ -195,7 +195,7 @@ impl Sources {
         name: &'static str,
         parse: impl Fn(&str) -> value::Parsed<T>,
     ) -> Option<T> {
-        let setting = find(name).unwrap_or_else(|| panic!("{name} has no row in the table of settings"));
+        let setting = find(name).unwrap_or_else(|| panic!("{name} is missing from the settings table"));
         let Some((text, source)) = self.look_up(name) else {
             self.taken
                 .push((name.to_owned(), setting.default.to_owned(), ValueSource::Default));
@@ -303,10 +303,10 @@ impl Sources {
                 return None;
             }
             Some(match source {
-                ValueSource::Flag => format!("{name} is not the same in {path} and on the command line, which counts"),
+                ValueSource::Flag => format!("{name} in {path} is overridden by a different value on the command line"),
                 _ => format!(
-                    "{name} is not the same in {path} and in the environment, which counts: if the file has the right value, \
-                     remove the variable (`unset {name}`) and start the server again"
+                    "{name} in {path} is overridden by a different value in the environment: to use the value in the \
+                     file, remove the variable (`unset {name}`) and restart the server"
                 ),
             })
         })
@@ -324,12 +324,12 @@ impl Sources {
                 let name = setting.name;
                 let value = self.flags.get(name).or_else(|| self.environment.get(name))?;
                 if value.contains("${") || value.contains("$(") {
-                    return Some(format!("{name}={value} has a variable in it that nothing has replaced"));
+                    return Some(format!("{name}={value} contains a variable that was not expanded"));
                 }
                 let quotes = ['"', '\''];
                 let is_quoted = value.starts_with(quotes) || value.ends_with(quotes);
                 (is_quoted && env_file::unquoted(value).is_none()).then(|| {
-                    format!("{name}={value} has a quote without its counterpart, which counts as a part of the value")
+                    format!("{name}={value} has an unmatched quote, which is treated as part of the value")
                 })
             });
         let names = self
@@ -352,15 +352,15 @@ impl Sources {
             return None;
         }
         if let Some(variable) = NOT_TAKEN.iter().find(|variable| variable.name == name) {
-            return Some(format!("{name} is not taken: {}", variable.why));
+            return Some(format!("{name} is ignored: {}", variable.why));
         }
         let spelled = spelled(name);
         if spelled != name && (find(&spelled).is_some() || NOT_TAKEN.iter().any(|no| no.name == spelled)) {
-            return Some(format!("{name} does nothing: it is written {spelled}"));
+            return Some(format!("{name} has no effect: the correct spelling is {spelled}"));
         }
         Some(match nearest(&spelled) {
-            Some(near) => format!("{name} is not a setting of this server; do you mean {near}?"),
-            None => format!("{name} is not a setting of this server"),
+            Some(near) => format!("unknown setting {name}; did you mean {near}?"),
+            None => format!("unknown setting {name}"),
         })
     }
 

@@ -37,8 +37,8 @@ const CLUSTER: &str = "Cluster";
 const CONFIG: &str = "Configuration store";
 const NAMING: &str = "Service registry";
 const DNS: &str = "DNS";
-const ACCESS: &str = "Logins and permissions";
-const COMPANY: &str = "Logins with accounts of the company";
+const ACCESS: &str = "Authentication and permissions";
+const COMPANY: &str = "SSO and LDAP";
 const OPERATION: &str = "Operation";
 
 const fn row(
@@ -80,7 +80,8 @@ pub const SETTINGS: &[Setting] = &[
         "grpc-port",
         "PORT",
         "HTTP port + 1000",
-        "Port of the gRPC API. Other nodes use it too. SDKs compute it as HTTP port + 1000: change it only if you change it in the SDKs too.",
+        "Port of the gRPC API, also used between nodes. SDKs compute it as HTTP port + 1000: change it only if you \
+         also change it in the SDKs.",
     ),
     row(
         NETWORK,
@@ -89,7 +90,8 @@ pub const SETTINGS: &[Setting] = &[
         "http-console-port",
         "PORT",
         "HTTP port + 2000",
-        "Port that serves only the web console, for networks in which people must not reach the API. 0 switches it off. The HTTP port serves the console too.",
+        "Port that serves only the web console, for networks in which users must not reach the API. 0 disables it. \
+         The HTTP port also serves the console.",
     ),
     row(
         NETWORK,
@@ -116,7 +118,7 @@ pub const SETTINGS: &[Setting] = &[
         "http-workers",
         "COUNT",
         "number of cores",
-        "Threads that serve requests. HTTP, gRPC and the connections of other nodes share them.",
+        "Number of worker threads. HTTP, gRPC and peer connections share them.",
     ),
     row(
         NETWORK,
@@ -125,7 +127,8 @@ pub const SETTINGS: &[Setting] = &[
         "http-connections-max",
         "COUNT",
         "open-file limit - 1024",
-        "Maximum number of open HTTP connections. Addresses with few connections get a further tenth. Other connections get 503 and are closed. HTTP and gRPC connections also share the limit of open files.",
+        "Maximum number of open HTTP connections. An additional 10% is available to addresses with few connections. \
+         Other connections get 503 and are closed. HTTP and gRPC connections also share the open file limit.",
     ),
     row(
         NETWORK,
@@ -133,8 +136,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_GRPC_CONNECTIONS_MAX",
         "grpc-connections-max",
         "COUNT",
-        "by RNACOS_MEMORY, at least 16384",
-        "Maximum number of open gRPC connections of clients. Addresses with few connections get a further tenth. Other connections are closed.",
+        "derived from RNACOS_MEMORY, at least 16384",
+        "Maximum number of open gRPC client connections. An additional 10% is available to addresses with few \
+         connections. Other connections are closed.",
     ),
     row(
         NETWORK,
@@ -143,7 +147,8 @@ pub const SETTINGS: &[Setting] = &[
         "compress",
         "BOOL",
         "true",
-        "Compress lists of instances and configs from 32 KiB on with gzip, for gRPC clients that offer it. Answers over HTTP are never compressed.",
+        "Compress instance lists and configs of 32 KiB or more with gzip, for gRPC clients that support it. HTTP \
+         responses are never compressed.",
     ),
     row(
         NETWORK,
@@ -152,7 +157,9 @@ pub const SETTINGS: &[Setting] = &[
         "trusted-proxies",
         "LIST",
         "none",
-        "Networks of the proxies in front of the server, such as `10.0.0.0/8`. If set, the server accepts `X-Forwarded-For` only from these proxies, and notifies the clients behind them over UDP. Under pressure, each gRPC connection of such a proxy has a share of its own.",
+        "CIDR ranges of the proxies in front of the server, such as `10.0.0.0/8`. If set, the server accepts \
+         `X-Forwarded-For` only from these proxies, and notifies the clients behind them over UDP. During overload, \
+         each gRPC connection from such a proxy has its own quota.",
     ),
     row(
         NETWORK,
@@ -161,7 +168,8 @@ pub const SETTINGS: &[Setting] = &[
         "http-allowed-origins",
         "LIST",
         "none",
-        "Origins of other sites whose pages may write without a login, such as `https://tools.example.com`. Such writes from any other site get 403.",
+        "Origins that may send cross-site writes without authentication, such as `https://tools.example.com`. Such \
+         writes from any other origin get 403.",
     ),
     row(
         NETWORK,
@@ -170,7 +178,9 @@ pub const SETTINGS: &[Setting] = &[
         "http-allowed-hosts",
         "LIST",
         "all",
-        "Domain names that the `Host` header may have, as a protection against DNS rebinding. IP addresses, names without a dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. `rnacos dev` allows only those by default.",
+        "Domain names allowed in the `Host` header, to protect against DNS rebinding. IP addresses, names without a \
+         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. `rnacos dev` \
+         allows only those by default.",
     ),
     row(
         NETWORK,
@@ -179,7 +189,9 @@ pub const SETTINGS: &[Setting] = &[
         "param-check",
         "BOOL",
         "true",
-        "Accept only the characters that Nacos allows in names of namespaces, services and their groups. `false` accepts all visible characters, as `nacos.core.param.check.enabled=false` does in Nacos. Use the same value on all nodes.",
+        "Accept only the characters that Nacos allows in namespace, service and service group names. `false` accepts \
+         all visible characters, as `nacos.core.param.check.enabled=false` does in Nacos. Use the same value on all \
+         nodes.",
     ),
     row(
         NETWORK,
@@ -188,7 +200,8 @@ pub const SETTINGS: &[Setting] = &[
         "grpc-tls-cert-file",
         "FILE",
         "none: no TLS on the gRPC port",
-        "Certificate chain (PEM) for TLS on the gRPC port, which accepts clear text too. The server reads the file again when it changes, and on SIGHUP.",
+        "Certificate chain (PEM) for TLS on the gRPC port, which also accepts plaintext. The server reloads the file \
+         when it changes, and on SIGHUP.",
     ),
     row(
         NETWORK,
@@ -206,7 +219,8 @@ pub const SETTINGS: &[Setting] = &[
         "grpc-tls-required",
         "BOOL",
         "false",
-        "Refuse gRPC requests that clients send in clear text. Connections between nodes depend on `RNACOS_PEER_TLS` instead.",
+        "Reject plaintext gRPC requests from clients. Connections between nodes are controlled by `RNACOS_PEER_TLS` \
+         instead.",
     ),
     row(
         NETWORK,
@@ -215,7 +229,7 @@ pub const SETTINGS: &[Setting] = &[
         "http-tls-required",
         "BOOL",
         "false",
-        "Refuse HTTP requests in clear text, except those over loopback. The console is included.",
+        "Reject plaintext HTTP requests, except over loopback. Also applies to the console.",
     ),
     row(
         NETWORK,
@@ -223,8 +237,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_HTTP_TLS_CERT_FILE",
         "http-tls-cert-file",
         "FILE",
-        "that of the gRPC port",
-        "Certificate chain (PEM) for TLS on the HTTP port, which accepts clear text too. The server reads the file again when it changes, and on SIGHUP.",
+        "same as for the gRPC port",
+        "Certificate chain (PEM) for TLS on the HTTP port, which also accepts plaintext. The server reloads the file \
+         when it changes, and on SIGHUP.",
     ),
     row(
         NETWORK,
@@ -232,7 +247,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_HTTP_TLS_KEY_FILE",
         "http-tls-key-file",
         "FILE",
-        "that of the gRPC port",
+        "same as for the gRPC port",
         "Private key (PEM) of the certificate in RNACOS_HTTP_TLS_CERT_FILE.",
     ),
     row(
@@ -241,26 +256,27 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_TLS_CLIENT_CA_FILE",
         "tls-client-ca-file",
         "FILE",
-        "none: clients need no certificate",
-        "Certificates (PEM) of authorities. If set, whoever connects with TLS to either port must present a certificate that one of these authorities has signed. Other nodes need none.",
+        "none: client certificates are not required",
+        "CA certificates (PEM) for verifying clients. If set, a client that connects to either port with TLS must \
+         present a certificate signed by one of these CAs. Other nodes are exempt.",
     ),
     row(
         STORAGE,
         "0.1",
         "RNACOS_DATA_DIR",
         "data-dir",
-        "FOLDER",
+        "DIR",
         "RNACOS_CONFIG_DB_DIR",
-        "Folder for all data of this node. Takes precedence over RNACOS_CONFIG_DB_DIR.",
+        "Data directory of this node. Takes precedence over RNACOS_CONFIG_DB_DIR.",
     ),
     row(
         STORAGE,
         "0.1",
         "RNACOS_CONFIG_DB_DIR",
         "config-db-dir",
-        "FOLDER",
+        "DIR",
         "nacos_db",
-        "Older name of RNACOS_DATA_DIR. A relative path starts at the working directory.",
+        "Legacy name of RNACOS_DATA_DIR. A relative path is resolved against the working directory.",
     ),
     row(
         STORAGE,
@@ -268,8 +284,10 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_DISK_RESERVE",
         "disk-reserve",
         "BYTES",
-        "512MiB, a tenth of the volume if it is below 5GiB",
-        "Free space to keep on the data volume. With less, the server refuses writes, so that the log never fills the disk; reads and deletes still work. The next merge of the tables needs up to about 900 MiB in addition. Units: KiB, MiB, GiB.",
+        "512MiB, or 10% of a volume smaller than 5GiB",
+        "Free space to reserve on the data volume. Below this, the server rejects writes so that the log never fills \
+         the disk; reads and deletes still work. The next table compaction needs up to about 900 MiB in addition. \
+         Units: KiB, MiB, GiB.",
     ),
     row(
         STORAGE,
@@ -278,16 +296,17 @@ pub const SETTINGS: &[Setting] = &[
         "retention-interval-ms",
         "MS",
         "3600000",
-        "Interval at which the oldest day of expired history and audit rows is removed. Nothing is removed until the clock has run this long without a jump. Reduce it only for tests.",
+        "Interval at which the oldest day of expired history and audit log entries is deleted. Nothing is deleted \
+         until the clock has run this long without a jump. Reduce it only for tests.",
     ),
     row(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_DIR",
         "backup-dir",
-        "FOLDER",
-        "none: no backups are made",
-        "Folder for the scheduled backups of this node, preferably on another volume. Several nodes can share it.",
+        "DIR",
+        "none: no scheduled backups",
+        "Directory for the scheduled backups of this node, preferably on another volume. Multiple nodes can share it.",
     ),
     row(
         STORAGE,
@@ -296,7 +315,7 @@ pub const SETTINGS: &[Setting] = &[
         "backup-every",
         "TIME",
         "24h",
-        "Time between two scheduled backups. Units: m, h, d.",
+        "Interval between scheduled backups. Units: m, h, d.",
     ),
     row(
         STORAGE,
@@ -315,7 +334,7 @@ pub const SETTINGS: &[Setting] = &[
             "RNACOS_BACKUP_TOKEN",
             "backup-token",
             "SECRET",
-            "none: that address gives nothing",
+            "none: the endpoint is disabled",
             "Token for `GET /rnacos/backup?token=…`, which returns a backup to scripts written for r-nacos. At least 32 characters.",
         )
     },
@@ -326,7 +345,8 @@ pub const SETTINGS: &[Setting] = &[
         "raft-node-id",
         "ID",
         "1",
-        "Id of this node: a number from 1, unique in the cluster. The name of a Kubernetes pod works too: `rnacos-0` is node 1.",
+        "ID of this node: a positive integer, unique in the cluster. A Kubernetes pod name also works: `rnacos-0` is \
+         node 1.",
     ),
     row(
         CLUSTER,
@@ -343,8 +363,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_CLIENT_ADDR",
         "client-addr",
         "HOST:PORT",
-        "none: no list of servers",
-        "Address at which clients reach the HTTP port of this node. If each node has it, `/nacos/serverlist` lists these addresses without a login, for SDKs that are given an `endpoint`.",
+        "none: no server list",
+        "Address at which clients reach the HTTP port of this node. If it is set on every node, `/nacos/serverlist` \
+         lists these addresses without authentication, for SDKs configured with an `endpoint`.",
     ),
     row(
         CLUSTER,
@@ -352,8 +373,10 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_RAFT_AUTO_INIT",
         "raft-auto-init",
         "BOOL",
-        "true if the node id is 1, RNACOS_RAFT_JOIN_ADDR names no other node, and RNACOS_RAFT_MEMBERS is not given",
-        "Found a new cluster if the data folder is empty. Used only at the first start. Set it to false on the founder once a second node has joined.",
+        "true if the node ID is 1, RNACOS_RAFT_JOIN_ADDR does not point to another node, and RNACOS_RAFT_MEMBERS is \
+         not set",
+        "Bootstrap a new cluster if the data directory is empty. Used only at the first start. Set it to false on \
+         the first node once a second node has joined.",
     ),
     row(
         CLUSTER,
@@ -362,7 +385,8 @@ pub const SETTINGS: &[Setting] = &[
         "raft-join-addr",
         "HOST:PORT",
         "none",
-        "gRPC address of any member of the cluster that this node joins. Used only at the first start; later, the node knows the members from its data folder.",
+        "gRPC address of any member of the cluster to join. Used only at the first start; after that, the node reads \
+         the members from its data directory.",
     ),
     row(
         CLUSTER,
@@ -371,7 +395,9 @@ pub const SETTINGS: &[Setting] = &[
         "raft-members",
         "HOST:PORT,...",
         "none",
-        "gRPC addresses of all nodes of a new cluster, written as in their RNACOS_RAFT_NODE_ADDR. Give all nodes the same list, and leave out RNACOS_RAFT_AUTO_INIT and RNACOS_RAFT_JOIN_ADDR. The first node of the list founds the cluster when all nodes answer. A node that has lost its disk joins again automatically.",
+        "gRPC addresses of all nodes of a new cluster, exactly as in their RNACOS_RAFT_NODE_ADDR. Use the same list \
+         on all nodes, and do not set RNACOS_RAFT_AUTO_INIT or RNACOS_RAFT_JOIN_ADDR. The first node in the list \
+         bootstraps the cluster when all nodes are reachable. A node that has lost its disk rejoins automatically.",
     ),
     row(
         CLUSTER,
@@ -379,8 +405,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_CLUSTER_NAME",
         "cluster-name",
         "NAME",
-        "none: the console shows the id",
-        "Name of the cluster that the web console shows, such as `shanghai-prod`, so that nobody confuses two clusters. At most 40 characters of any language. Give all nodes the same.",
+        "none: the console shows the cluster ID",
+        "Cluster name shown in the web console, such as `shanghai-prod`, to distinguish clusters. At most 40 \
+         characters in any language. Use the same value on all nodes.",
     ),
     row(
         CLUSTER,
@@ -389,7 +416,8 @@ pub const SETTINGS: &[Setting] = &[
         "cluster-colour",
         "COLOUR",
         "none",
-        "Colour of a band at the top of the web console, as `#rrggbb`. Put it in quotes in env files, where `#` begins a comment. Give all nodes the same.",
+        "Colour of the banner at the top of the web console, as `#rrggbb`. Quote it in env files, where `#` starts a \
+         comment. Use the same value on all nodes.",
     ),
     Setting {
         secret: true,
@@ -399,8 +427,10 @@ pub const SETTINGS: &[Setting] = &[
             "RNACOS_CLUSTER_TOKEN",
             "cluster-token",
             "SECRET",
-            "none: other nodes are served on loopback only",
-            "Secret shared by all nodes of the cluster. A node must prove that it knows the secret before others accept its messages. With two secrets, separated by a comma, it uses the first and accepts both. Prefer the environment or a file: a flag is visible in the process list.",
+            "none: peers are accepted only over loopback",
+            "Secret shared by all nodes of the cluster. A node must prove that it knows the secret before others \
+             accept its messages. With two comma-separated secrets, a node uses the first and accepts both. Prefer \
+             an environment variable or a file: flags are visible in the process list.",
         )
     },
     row(
@@ -418,8 +448,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_FEATURE_LEVEL_MAX",
         "feature-level-max",
         "LEVEL",
-        "none: as far as every member's version knows",
-        "Highest feature level that the cluster may reach while a member runs with this setting. It keeps a downgrade to the previous version possible. It does not lower a level that the cluster has reached.",
+        "none: the highest level that all members support",
+        "Highest feature level that the cluster may reach while a member runs with this setting. Use it to allow a \
+         downgrade to the previous version. It does not lower a level that the cluster has already reached.",
     ),
     row(
         CONFIG,
@@ -428,7 +459,7 @@ pub const SETTINGS: &[Setting] = &[
         "config-max-content",
         "BYTES",
         "10485760",
-        "Maximum size of the content of a config. Larger contents are refused. At most 10 MiB.",
+        "Maximum size of the content of a config. Larger content is rejected. At most 10 MiB.",
     ),
     row(
         CONFIG,
@@ -437,7 +468,8 @@ pub const SETTINGS: &[Setting] = &[
         "config-history-max",
         "COUNT",
         "100",
-        "History entries to keep for each config. The oldest are deleted first, and all that are older than 30 days.",
+        "Number of history entries to keep per config. The oldest are deleted first. Entries older than 30 days are \
+         also deleted.",
     ),
     row(
         CONFIG,
@@ -446,7 +478,9 @@ pub const SETTINGS: &[Setting] = &[
         "config-default-consistency",
         "local|linearizable",
         "local",
-        "Consistency with which clients read a config if they do not specify `consistency=`. `local`: the data of the node that answers, which can be milliseconds old. `linearizable`: includes every write that was acknowledged before the read began; needs the leader.",
+        "Consistency of config reads that do not specify `consistency=`. `local`: reads the data of the serving \
+         node, which can be milliseconds behind. `linearizable`: includes every write acknowledged before the read \
+         started; requires the leader.",
     ),
     row(
         NAMING,
@@ -455,7 +489,9 @@ pub const SETTINGS: &[Setting] = &[
         "naming-health-checks",
         "off|tcp|all",
         "off",
-        "Health checks of persistent instances: none, TCP connections, or TCP connections and HTTP requests. Anyone who may register instances can use these checks to probe hosts that this server reaches. With `off`, an instance keeps the health with which it was registered, or which a client or operator sets.",
+        "Health checks of persistent instances: none, TCP only, or TCP and HTTP. Anyone who can register instances \
+         can use these checks to probe hosts that this server can reach. With `off`, an instance keeps the health \
+         status set at registration, or later by a client or operator.",
     ),
     row(
         NAMING,
@@ -464,7 +500,9 @@ pub const SETTINGS: &[Setting] = &[
         "naming-keep-lost",
         "LIST",
         "none",
-        "Networks of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If all connections of such a proxy end at once, or most of them and at least 50, their instances are kept for up to 60 s, until their clients have returned. Other instances behind it are removed 2 s after their connection has ended.",
+        "CIDR ranges of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If all connections from such a \
+         proxy close at the same time, or most of them and at least 50, their instances are kept for up to 60 s \
+         while the clients reconnect. Other instances behind the proxy are removed 2 s after their connection closes.",
     ),
     row(
         NAMING,
@@ -473,7 +511,8 @@ pub const SETTINGS: &[Setting] = &[
         "naming-health-check-networks",
         "LIST",
         "none",
-        "Additional networks that health checks may reach, such as `127.0.0.0/8,fe80::/10`. By default, checks reach neither loopback nor link-local, multicast and cloud metadata addresses.",
+        "Additional CIDR ranges that health checks may connect to, such as `127.0.0.0/8,fe80::/10`. By default, \
+         loopback, link-local, multicast and cloud metadata addresses are blocked.",
     ),
     row(
         NAMING,
@@ -482,7 +521,7 @@ pub const SETTINGS: &[Setting] = &[
         "naming-health-check-ports",
         "LIST",
         "1-65535",
-        "Ports that health checks may reach, such as `80,8000-8999`.",
+        "Ports that health checks may connect to, such as `80,8000-8999`.",
     ),
     row(
         NAMING,
@@ -491,7 +530,8 @@ pub const SETTINGS: &[Setting] = &[
         "naming-metadata-max",
         "CHARACTERS",
         "1024",
-        "Maximum length of the metadata of an instance, cluster or service, names and values together. At most 32768. Use the same value on all nodes. Nacos calls it `nacos.naming.service.metadata.length`.",
+        "Maximum total length of the metadata keys and values of an instance, cluster or service. At most 32768. Use \
+         the same value on all nodes. Corresponds to `nacos.naming.service.metadata.length` in Nacos.",
     ),
     row(
         NAMING,
@@ -500,7 +540,8 @@ pub const SETTINGS: &[Setting] = &[
         "naming-keep-empty-services",
         "BOOL",
         "false",
-        "Keep services that were created explicitly or have settings when they have no instance. By default they are removed with their settings after 60 s without an instance, as in Nacos.",
+        "Keep empty services that were created explicitly or have settings. By default, they are deleted with their \
+         settings after 60 s without an instance, as in Nacos.",
     ),
     row(
         DNS,
@@ -509,7 +550,7 @@ pub const SETTINGS: &[Setting] = &[
         "dns-port",
         "PORT",
         "0",
-        "Port on which this node answers DNS questions for services, over UDP and TCP, such as 5353. 0 switches it off.",
+        "Port on which this node serves DNS queries for services over UDP and TCP, such as 5353. 0 disables it.",
     ),
     row(
         DNS,
@@ -518,7 +559,8 @@ pub const SETTINGS: &[Setting] = &[
         "dns-host",
         "IP",
         "127.0.0.1",
-        "Address that the DNS port listens on. Any client that reaches it can look up the served namespaces without a login.",
+        "Address that the DNS port listens on. Any client that can reach it can look up services in the served \
+         namespaces without authentication.",
     ),
     row(
         DNS,
@@ -526,8 +568,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_DNS_NAMESPACES",
         "dns-namespaces",
         "LIST",
-        "public; none if applications need logins",
-        "Ids of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
+        "public; none if client authentication is enabled",
+        "IDs of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
     ),
     row(
         DNS,
@@ -536,7 +578,7 @@ pub const SETTINGS: &[Setting] = &[
         "dns-ttl",
         "SECONDS",
         "5",
-        "Time for which resolvers may cache a DNS answer. At most 3600.",
+        "TTL of DNS responses: how long resolvers may cache them. At most 3600.",
     ),
     row(
         DNS,
@@ -545,7 +587,7 @@ pub const SETTINGS: &[Setting] = &[
         "dns-suffix",
         "DOMAIN",
         "nacos",
-        "Domain in which the DNS names of services end.",
+        "Domain suffix of the DNS names of services.",
     ),
     row(
         ACCESS,
@@ -553,8 +595,11 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_ENABLE_OPEN_API_AUTH",
         "enable-open-api-auth",
         "observe|BOOL",
-        "the switch of the cluster",
-        "Require a login with permissions for configs, services and locks, over HTTP and gRPC. `observe`: require none, but record the requests that a login would refuse, as soon as there is an administrator. By default, administrators switch logins on for all nodes at once; until then, nodes behave as with `observe`.",
+        "the cluster-wide setting",
+        "Require authentication and permissions for configs, services and locks, over HTTP and gRPC. `observe`: do \
+         not require them, but record the requests that would be rejected, once an administrator exists. By default, \
+         an administrator enables client authentication for the whole cluster; until then, nodes behave as with \
+         `observe`.",
     ),
     row(
         ACCESS,
@@ -563,7 +608,8 @@ pub const SETTINGS: &[Setting] = &[
         "enable-admin-auth",
         "auto|BOOL",
         "auto",
-        "Require a login for administration: namespaces, cluster, switches, connections and `/v3/admin/`. `auto`: as soon as there is an administrator, or from the first request on if RNACOS_INIT_ADMIN_PASSWORD is set.",
+        "Require authentication for administration: namespaces, cluster, switches, connections and `/v3/admin/`. \
+         `auto`: once an administrator exists, or from the first request if RNACOS_INIT_ADMIN_PASSWORD is set.",
     ),
     row(
         ACCESS,
@@ -572,7 +618,8 @@ pub const SETTINGS: &[Setting] = &[
         "enable-console-auth",
         "BOOL",
         "true",
-        "Require a login for all routes under `/v3/console/`, and for users, roles and permissions. `false` only works if RNACOS_SDK_HOST and RNACOS_CONSOLE_HOST are loopback addresses.",
+        "Require authentication for all routes under `/v3/console/`, and for users, roles and permissions. `false` \
+         takes effect only if RNACOS_SDK_HOST and RNACOS_CONSOLE_HOST are loopback addresses.",
     ),
     row(
         ACCESS,
@@ -581,7 +628,7 @@ pub const SETTINGS: &[Setting] = &[
         "init-admin-username",
         "NAME",
         "nacos",
-        "Name of the first administrator. Needs RNACOS_INIT_ADMIN_PASSWORD.",
+        "Username of the first administrator. Requires RNACOS_INIT_ADMIN_PASSWORD.",
     ),
     Setting {
         secret: true,
@@ -592,7 +639,8 @@ pub const SETTINGS: &[Setting] = &[
             "init-admin-password",
             "SECRET",
             "none",
-            "Password of the first administrator, who is created if the cluster has none. Prefer the environment or a file.",
+            "Password of the first administrator, who is created if the cluster has none. Prefer an environment \
+             variable or a file.",
         )
     },
     Setting {
@@ -603,8 +651,9 @@ pub const SETTINGS: &[Setting] = &[
             "RNACOS_TOKEN_SECRET_KEY",
             "token-secret-key",
             "SECRET",
-            "none: the cluster makes a secret and keeps it",
-            "Secret that signs login tokens: base64 of at least 32 bytes, the same on all nodes. With two secrets, separated by a comma, the first signs and both are accepted.",
+            "none: the cluster generates and stores a secret",
+            "Secret that signs login tokens: at least 32 bytes, base64-encoded, and the same on all nodes. With two \
+             comma-separated secrets, the first is used for signing and both are accepted.",
         )
     },
     row(
@@ -614,7 +663,7 @@ pub const SETTINGS: &[Setting] = &[
         "api-login-timeout",
         "SECONDS",
         "18000",
-        "Time for which a login token is valid.",
+        "Lifetime of a login token.",
     ),
     row(
         ACCESS,
@@ -623,7 +672,8 @@ pub const SETTINGS: &[Setting] = &[
         "ai-public",
         "BOOL",
         "false",
-        "Let anybody read the MCP servers and skills whose scope is `PUBLIC`, without a login: below `/v0.1/servers` and `/registry`, and `GET /v3/client/ai/skills`.",
+        "Allow anonymous read access to MCP servers and skills with scope `PUBLIC`: under `/v0.1/servers` and \
+         `/registry`, and `GET /v3/client/ai/skills`.",
     ),
     row(
         ACCESS,
@@ -632,7 +682,7 @@ pub const SETTINGS: &[Setting] = &[
         "console-login-timeout",
         "SECONDS",
         "RNACOS_API_LOGIN_TIMEOUT",
-        "Time after which an unused login to the web console ends.",
+        "Idle timeout of a web console session.",
     ),
     row(
         ACCESS,
@@ -641,7 +691,8 @@ pub const SETTINGS: &[Setting] = &[
         "login-failures-per-minute",
         "COUNT",
         "5",
-        "Number of wrong passwords for a user from one address. After that, further attempts are refused for up to a minute. An address may try 20 times as many for all users together.",
+        "Maximum number of failed logins per user from one address. Additional attempts are rejected for up to a \
+         minute. The limit per address across all users is 20 times as high.",
     ),
     row(
         ACCESS,
@@ -650,7 +701,8 @@ pub const SETTINGS: &[Setting] = &[
         "audit-days",
         "DAYS",
         "90",
-        "Days to keep the audit, which records who changed what. It holds at most a million changes.",
+        "Number of days to keep audit log entries, which record who changed what. At most one million entries are \
+         kept.",
     ),
     row(
         ACCESS,
@@ -659,7 +711,7 @@ pub const SETTINGS: &[Setting] = &[
         "password-policy",
         "default|none",
         "default",
-        "Rules for new passwords. `default`: at least 8 characters, and none of ten well-known passwords.",
+        "Policy for new passwords. `default`: at least 8 characters, and not one of ten well-known passwords.",
     ),
     row(
         ACCESS,
@@ -668,7 +720,7 @@ pub const SETTINGS: &[Setting] = &[
         "server-identity-key",
         "HEADER",
         "none",
-        "Name of an HTTP header that gives scripts the rights of an administrator.",
+        "Name of an HTTP header that grants administrator permissions to scripts.",
     ),
     Setting {
         secret: true,
@@ -679,7 +731,7 @@ pub const SETTINGS: &[Setting] = &[
             "server-identity-value",
             "SECRET",
             "none",
-            "Secret value that this header must have.",
+            "Secret value of the header named by RNACOS_SERVER_IDENTITY_KEY.",
         )
     },
     row(
@@ -688,8 +740,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_URL",
         "ldap-url",
         "URL",
-        "none: no directory is asked",
-        "Address of the LDAP directory, such as `ldaps://ldap.example.com`. Several servers of the same directory are separated by commas. [logins.md](logins.md) describes all settings together.",
+        "none: LDAP is disabled",
+        "URL of the LDAP server, such as `ldaps://ldap.example.com`. Separate multiple servers of the same directory \
+         with commas. See [logins.md](logins.md) for all LDAP settings.",
     ),
     row(
         COMPANY,
@@ -698,7 +751,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-starttls",
         "BOOL",
         "false",
-        "Use TLS on `ldap://` connections, before anything else is sent.",
+        "Use StartTLS on `ldap://` connections before sending anything else.",
     ),
     row(
         COMPANY,
@@ -706,8 +759,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_CA_FILE",
         "ldap-ca-file",
         "FILE",
-        "the authorities that this machine trusts",
-        "Certificates (PEM) of the authorities that sign the certificate of the directory, or that certificate itself.",
+        "the system CA certificates",
+        "CA certificates (PEM) for verifying the LDAP server, or the certificate of the LDAP server itself.",
     ),
     row(
         COMPANY,
@@ -716,7 +769,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-bind-dn",
         "DN",
         "none: users bind with RNACOS_LDAP_USER_DN",
-        "Account that finds users and their groups in the directory. It only needs to read.",
+        "DN of the account used to search for users and their groups. It needs only read access.",
     ),
     Setting {
         secret: true,
@@ -727,7 +780,7 @@ pub const SETTINGS: &[Setting] = &[
             "ldap-bind-password",
             "SECRET",
             "none",
-            "Password of this account.",
+            "Password for RNACOS_LDAP_BIND_DN.",
         )
     },
     row(
@@ -737,7 +790,8 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-bind-password-file",
         "FILE",
         "none",
-        "File with this password, in place of the setting. The server reads it again when it needs the password.",
+        "File that contains the bind password, instead of RNACOS_LDAP_BIND_PASSWORD. The server reads it each time \
+         it needs the password.",
     ),
     row(
         COMPANY,
@@ -746,7 +800,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-base-dn",
         "DN",
         "none",
-        "Entry below which users are.",
+        "Base DN for users.",
     ),
     row(
         COMPANY,
@@ -755,7 +809,8 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-filter",
         "FILTER",
         "(uid=%s)",
-        "Filter that finds a user; `%s` stands for the name. For Active Directory: `(sAMAccountName=%s)`. The default holds only with RNACOS_LDAP_BIND_DN.",
+        "Search filter for users; `%s` is replaced by the username. For Active Directory: `(sAMAccountName=%s)`. The \
+         default applies only with RNACOS_LDAP_BIND_DN.",
     ),
     row(
         COMPANY,
@@ -763,8 +818,8 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_USER_DN",
         "ldap-user-dn",
         "DN",
-        "cn=%s and uid=%s, below RNACOS_LDAP_USER_BASE_DN",
-        "DN with which users bind if there is no RNACOS_LDAP_BIND_DN; `%s` stands for the name.",
+        "cn=%s and uid=%s, under RNACOS_LDAP_USER_BASE_DN",
+        "DN with which users bind if RNACOS_LDAP_BIND_DN is not set; `%s` is replaced by the username.",
     ),
     row(
         COMPANY,
@@ -773,7 +828,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-group-base-dn",
         "DN",
         "none",
-        "Entry below which groups are.",
+        "Base DN for groups.",
     ),
     row(
         COMPANY,
@@ -781,8 +836,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_GROUP_FILTER",
         "ldap-group-filter",
         "FILTER",
-        "none: the attribute memberOf",
-        "Filter that finds the groups of a member; `%s` stands for the DN of the member. For example `(member=%s)`.",
+        "none: the memberOf attribute is used",
+        "Search filter for the groups of a member; `%s` is replaced by the DN of the member. For example \
+         `(member=%s)`.",
     ),
     row(
         COMPANY,
@@ -790,8 +846,10 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_ROLES",
         "ldap-roles",
         "ROLE=GROUP;...",
-        "none: groups give no role",
-        "Roles that groups give, such as `ROLE_ADMIN=ops;shop=cn=shop,ou=teams,dc=example,dc=com`. A group is a whole DN, or the `cn` of an entry directly below RNACOS_LDAP_GROUP_BASE_DN. Use the same value on all nodes.",
+        "none: no groups are mapped to roles",
+        "Mapping of LDAP groups to roles, such as `ROLE_ADMIN=ops;shop=cn=shop,ou=teams,dc=example,dc=com`. A group \
+         is a full DN, or the `cn` of an entry directly under RNACOS_LDAP_GROUP_BASE_DN. Use the same value on all \
+         nodes.",
     ),
     row(
         COMPANY,
@@ -800,7 +858,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-enable",
         "BOOL",
         "true if RNACOS_LDAP_URL is set",
-        "Variable of r-nacos. With `false`, the other settings of the directory have no effect.",
+        "For r-nacos compatibility. With `false`, the other LDAP settings have no effect.",
     ),
     row(
         COMPANY,
@@ -809,7 +867,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-admin-group",
         "GROUP,...",
         "none",
-        "Variable of r-nacos: groups that give ROLE_ADMIN.",
+        "For r-nacos compatibility: groups mapped to ROLE_ADMIN.",
     ),
     row(
         COMPANY,
@@ -818,7 +876,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-developer-group",
         "GROUP,...",
         "none",
-        "Variable of r-nacos: groups that give the role `developer`.",
+        "For r-nacos compatibility: groups mapped to the role `developer`.",
     ),
     row(
         COMPANY,
@@ -827,7 +885,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-default-role",
         "MANAGER|DEVELOPER|VISITOR",
         "none",
-        "Variable of r-nacos: role of everybody who logs in through the directory: ROLE_ADMIN, `developer` or `visitor`.",
+        "For r-nacos compatibility: role of every user who logs in with LDAP: ROLE_ADMIN, `developer` or `visitor`.",
     ),
     row(
         COMPANY,
@@ -835,8 +893,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OIDC_ISSUER",
         "oidc-issuer",
         "URL",
-        "none: there is no identity provider",
-        "Address of the identity provider with OpenID Connect, exactly as the provider calls itself (`issuer`). [logins.md](logins.md) has the settings of several providers.",
+        "none: OIDC is disabled",
+        "Issuer URL of the OpenID Connect identity provider, exactly as in its `issuer` field. See \
+         [logins.md](logins.md) for the settings of several providers.",
     ),
     row(
         COMPANY,
@@ -845,7 +904,7 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-client-id",
         "ID",
         "none",
-        "Name of this server at the provider.",
+        "Client ID of this server at the identity provider.",
     ),
     Setting {
         secret: true,
@@ -856,7 +915,7 @@ pub const SETTINGS: &[Setting] = &[
             "oidc-client-secret",
             "SECRET",
             "none",
-            "Secret of this server at the provider.",
+            "Client secret of this server at the identity provider.",
         )
     },
     row(
@@ -866,7 +925,8 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-client-secret-file",
         "FILE",
         "none",
-        "File with the secret, in place of RNACOS_OIDC_CLIENT_SECRET. It is read at each login, so it can be replaced while the server runs.",
+        "File that contains the client secret, instead of RNACOS_OIDC_CLIENT_SECRET. It is read at each login, so it \
+         can be replaced without a restart.",
     ),
     row(
         COMPANY,
@@ -875,7 +935,9 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-redirect-url",
         "URL",
         "none",
-        "Address of this server to which the provider sends people back, such as `https://nacos.example.com/v3/auth/oidc/callback`. Register the same address at the provider. Any node may answer there.",
+        "URL of this server to which the identity provider redirects users after login, such as \
+         `https://nacos.example.com/v3/auth/oidc/callback`. Register the same URL at the provider. Any node can \
+         serve it.",
     ),
     row(
         COMPANY,
@@ -884,7 +946,7 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-scopes",
         "SCOPES",
         "openid profile email",
-        "What the server asks the provider for, separated by spaces.",
+        "Scopes to request from the identity provider, separated by spaces.",
     ),
     row(
         COMPANY,
@@ -893,7 +955,7 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-user-claim",
         "CLAIM",
         "preferred_username, else email, else sub",
-        "Claim with the name that a new user gets.",
+        "Claim that contains the username for a new user.",
     ),
     row(
         COMPANY,
@@ -902,7 +964,7 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-groups-claim",
         "CLAIM",
         "groups",
-        "Claim with the groups, or a path to it, such as `realm_access.roles`.",
+        "Claim that contains the groups, or a path to it, such as `realm_access.roles`.",
     ),
     row(
         COMPANY,
@@ -910,8 +972,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OIDC_ROLES",
         "oidc-roles",
         "ROLE=GROUP;...",
-        "none: groups give no role",
-        "Roles that groups give, such as `ROLE_ADMIN=ops;shop=/shop/dev`, or programs: `shop=client:shop-ci`. Use the same value on all nodes.",
+        "none: no groups are mapped to roles",
+        "Mapping of groups to roles, such as `ROLE_ADMIN=ops;shop=/shop/dev`, or of OAuth clients to roles: \
+         `shop=client:shop-ci`. Use the same value on all nodes.",
     ),
     row(
         COMPANY,
@@ -920,7 +983,7 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-button",
         "TEXT",
         "Log in with your company account",
-        "Text of the button on the login page.",
+        "Label of the SSO button on the login page.",
     ),
     row(
         COMPANY,
@@ -928,8 +991,9 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OIDC_AUDIENCE",
         "oidc-audience",
         "AUDIENCE",
-        "none: programs cannot use tokens of the provider",
-        "Audience (`aud`) of the access tokens that programs may use in place of a token of this server.",
+        "none: access tokens of the provider are not accepted",
+        "Audience (`aud`) of the provider's access tokens that applications may use instead of a token of this \
+         server.",
     ),
     row(
         COMPANY,
@@ -938,7 +1002,8 @@ pub const SETTINGS: &[Setting] = &[
         "password-login",
         "BOOL",
         "true",
-        "Let people log in to the console with a password of this server. With `false`, only administrators can. Applications are not affected.",
+        "Allow users to log in to the console with a local password. With `false`, only administrators can. \
+         Applications are not affected.",
     ),
     row(
         COMPANY,
@@ -947,7 +1012,8 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-enable",
         "BOOL",
         "false",
-        "Variable of r-nacos: log in at a provider with plain OAuth 2. Without it, the other settings RNACOS_OAUTH2_* have no effect.",
+        "For r-nacos compatibility: enable login with a plain OAuth 2 provider. Otherwise, the other RNACOS_OAUTH2_* \
+         settings have no effect.",
     ),
     row(
         COMPANY,
@@ -956,7 +1022,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-client-id",
         "ID",
         "none",
-        "Variable of r-nacos: name of this server at the provider.",
+        "For r-nacos compatibility: client ID of this server at the provider.",
     ),
     Setting {
         secret: true,
@@ -967,7 +1033,7 @@ pub const SETTINGS: &[Setting] = &[
             "oauth2-client-secret",
             "SECRET",
             "none",
-            "Variable of r-nacos: secret of this server at the provider.",
+            "For r-nacos compatibility: client secret of this server at the provider.",
         )
     },
     row(
@@ -977,7 +1043,8 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-redirect-uri",
         "URL",
         "none",
-        "Variable of r-nacos: address to which the provider sends people back. It ends with `/rnacos/p/login` or `/v3/auth/oidc/callback`.",
+        "For r-nacos compatibility: URL to which the provider redirects users after login. It must end with \
+         `/rnacos/p/login` or `/v3/auth/oidc/callback`.",
     ),
     row(
         COMPANY,
@@ -986,7 +1053,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-server-url",
         "URL",
         "none",
-        "Variable of r-nacos: address of the provider.",
+        "For r-nacos compatibility: base URL of the provider.",
     ),
     row(
         COMPANY,
@@ -995,7 +1062,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-authorization-url",
         "URL",
         "RNACOS_OAUTH2_SERVER_URL/oauth/authorize",
-        "Variable of r-nacos: page on which people log in.",
+        "For r-nacos compatibility: URL of the authorization endpoint.",
     ),
     row(
         COMPANY,
@@ -1004,7 +1071,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-token-url",
         "URL",
         "RNACOS_OAUTH2_SERVER_URL/oauth/token",
-        "Variable of r-nacos: address that gives a token for a code.",
+        "For r-nacos compatibility: URL of the token endpoint.",
     ),
     row(
         COMPANY,
@@ -1013,7 +1080,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-userinfo-url",
         "URL",
         "RNACOS_OAUTH2_SERVER_URL/oauth/userinfo",
-        "Variable of r-nacos: address that tells who somebody is.",
+        "For r-nacos compatibility: URL of the user info endpoint.",
     ),
     row(
         COMPANY,
@@ -1022,7 +1089,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-scopes",
         "SCOPES",
         "openid profile",
-        "Variable of r-nacos: what the server asks the provider for.",
+        "For r-nacos compatibility: scopes to request from the provider.",
     ),
     row(
         COMPANY,
@@ -1031,7 +1098,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-username-claim-name",
         "FIELD",
         "username",
-        "Variable of r-nacos: field with the name that a new user gets.",
+        "For r-nacos compatibility: field that contains the username for a new user.",
     ),
     row(
         COMPANY,
@@ -1040,7 +1107,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-nickname-claim-name",
         "FIELD",
         "name",
-        "Variable of r-nacos: field with the name that the console shows beside it.",
+        "For r-nacos compatibility: field that contains the display name shown in the console.",
     ),
     row(
         COMPANY,
@@ -1049,7 +1116,8 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-user-default-role",
         "MANAGER|DEVELOPER|VISITOR",
         "none",
-        "Variable of r-nacos: role of everybody who logs in at the provider: ROLE_ADMIN, `developer` or `visitor`.",
+        "For r-nacos compatibility: role of every user who logs in through the provider: ROLE_ADMIN, `developer` or \
+         `visitor`.",
     ),
     row(
         COMPANY,
@@ -1058,7 +1126,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-button",
         "TEXT",
         "Log in with your company account",
-        "Variable of r-nacos: text of the button on the login page.",
+        "For r-nacos compatibility: label of the SSO button on the login page.",
     ),
     row(
         OPERATION,
@@ -1067,7 +1135,8 @@ pub const SETTINGS: &[Setting] = &[
         "write-timeout-ms",
         "MILLISECONDS",
         "2500",
-        "Maximum time that a write or a linearizable read waits for a leader and a majority. Then the server returns an error. Keep it below 3 s, the timeout of the SDKs.",
+        "Maximum time that a write or a linearizable read waits for a leader and a quorum before the server returns \
+         an error. Keep it below 3 s, the SDK timeout.",
     ),
     row(
         OPERATION,
@@ -1075,8 +1144,10 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_MEMORY",
         "memory",
         "BYTES",
-        "limit of the control group, or memory of the machine",
-        "Memory that this node may use, such as `24GiB`. The limits for connections, instances, listeners and subscriptions follow from it. Set it if the node shares a machine with other programs and has no limit of its own.",
+        "cgroup limit, or total memory of the machine",
+        "Memory that this node may use, such as `24GiB`. The limits for connections, instances, listeners and \
+         subscriptions are derived from it. Set it if the node shares a machine with other programs and has no \
+         memory limit of its own.",
     ),
     row(
         OPERATION,
@@ -1085,7 +1156,7 @@ pub const SETTINGS: &[Setting] = &[
         "shutdown-timeout-second",
         "SECONDS",
         "10",
-        "Maximum time for open requests to finish after SIGTERM. Then the process ends.",
+        "Maximum time for in-flight requests to finish after SIGTERM before the process exits.",
     ),
     row(
         OPERATION,
@@ -1094,7 +1165,7 @@ pub const SETTINGS: &[Setting] = &[
         "enable-metrics",
         "BOOL",
         "true",
-        "Serve `/metrics` in the text format of Prometheus.",
+        "Serve `/metrics` in the Prometheus text format.",
     ),
     row(
         OPERATION,
@@ -1103,7 +1174,8 @@ pub const SETTINGS: &[Setting] = &[
         "webhook-networks",
         "LIST",
         "none",
-        "Additional networks that webhooks may reach, such as `127.0.0.0/8`. By default, they reach neither loopback nor link-local, multicast and cloud metadata addresses.",
+        "Additional CIDR ranges that webhooks may connect to, such as `127.0.0.0/8`. By default, loopback, \
+         link-local, multicast and cloud metadata addresses are blocked.",
     ),
     Setting {
         secret: true,
@@ -1114,7 +1186,8 @@ pub const SETTINGS: &[Setting] = &[
             "http-proxy",
             "URL",
             "none",
-            "Proxy for webhooks and for the identity provider, such as `http://proxy:3128`. It resolves names itself, so the server checks only addresses that are written in the URL of a webhook.",
+            "Proxy for webhooks and the identity provider, such as `http://proxy:3128`. The proxy resolves host \
+             names, so the server checks only literal IP addresses in webhook URLs.",
         )
     },
     row(
@@ -1124,7 +1197,8 @@ pub const SETTINGS: &[Setting] = &[
         "no-proxy",
         "LIST",
         "none",
-        "Hosts that are reached without RNACOS_HTTP_PROXY, such as `example.com,10.0.0.0/8`. A name includes the names below it. A network counts only for addresses that are written in a URL.",
+        "Hosts that bypass RNACOS_HTTP_PROXY, such as `example.com,10.0.0.0/8`. A domain includes its subdomains. A \
+         CIDR range matches only literal IP addresses in a URL.",
     ),
     row(
         OPERATION,
@@ -1150,8 +1224,8 @@ const fn no(name: &'static str, why: &'static str) -> NotTaken {
     NotTaken { name, why }
 }
 
-const WRONG_PASSWORDS: &str = "RNACOS_LOGIN_FAILURES_PER_MINUTE limits wrong passwords";
-const BEAT_TIMEOUTS: &str = "the timeouts are 15 s and 30 s without a heartbeat, as in Nacos; instances set others in their metadata \
+const WRONG_PASSWORDS: &str = "use RNACOS_LOGIN_FAILURES_PER_MINUTE to limit failed logins";
+const BEAT_TIMEOUTS: &str = "the heartbeat timeouts are 15 s and 30 s, as in Nacos; instances can override them in their metadata \
      (preserved.heart.beat.timeout, preserved.ip.delete.timeout)";
 
 /// The variables of r-nacos that are not taken.
@@ -1167,13 +1241,14 @@ pub const NOT_TAKEN: &[NotTaken] = &[
     ),
     no(
         "RNACOS_ENABLE_NO_AUTH_CONSOLE",
-        "RNACOS_ENABLE_CONSOLE_AUTH=false opens the console, but only if RNACOS_SDK_HOST is a loopback address",
+        "RNACOS_ENABLE_CONSOLE_AUTH=false disables the console login, but only if RNACOS_SDK_HOST is a loopback \
+         address",
     ),
     no("RNACOS_CONSOLE_LOGIN_ONE_HOUR_LIMIT", WRONG_PASSWORDS),
     no("RNACOS_CONSOLE_ENABLE_CAPTCHA", WRONG_PASSWORDS),
     no(
         "RNACOS_API_LOGIN_ONE_MINUTE_LIMIT",
-        "only wrong passwords are limited, by RNACOS_LOGIN_FAILURES_PER_MINUTE",
+        "only failed logins are limited, by RNACOS_LOGIN_FAILURES_PER_MINUTE",
     ),
     no("RNACOS_GMT_OFFSET_HOURS", "logs are in UTC"),
     no(
@@ -1192,7 +1267,7 @@ pub const NOT_TAKEN: &[NotTaken] = &[
     no("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", BEAT_TIMEOUTS),
     no(
         "RNACOS_NAMING_PERPETUAL_INSTANCE_PROBE_INTERVAL_SECOND",
-        "the interval depends on how fast an instance answers; see RNACOS_NAMING_HEALTH_CHECKS",
+        "the interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
     ),
     no(
         "RNACOS_NAMING_INSTANCE_METADATA_PERSISTENCE_ENABLE",
@@ -1200,7 +1275,7 @@ pub const NOT_TAKEN: &[NotTaken] = &[
     ),
     no(
         "RNACOS_GRPC_DETECTION_TIMEOUT_SECOND",
-        "a client that is silent for 20 s is probed and has 5 s to answer, as in Nacos",
+        "a client that is idle for 20 s is probed and has 5 s to respond, as in Nacos",
     ),
     no(
         "RNACOS_ENABLE_GRPC_DETECTION_LOG",
@@ -1208,7 +1283,7 @@ pub const NOT_TAKEN: &[NotTaken] = &[
     ),
     no(
         "RNACOS_MCP_HTTP_TIMEOUT_SECOND",
-        "the server lists MCP servers (docs/ai.md), but calls none of their tools",
+        "the server lists MCP servers (docs/ai.md), but does not call their tools",
     ),
 ];
 

@@ -61,7 +61,7 @@ pub(super) fn title(value: &str) -> Parsed<String> {
     let is_short = value.chars().nth(TITLE_MAX).is_none();
     if !is_short || value.chars().any(char::is_control) {
         return Err(format!(
-            "at most {TITLE_MAX} characters are expected, and no control characters"
+            "expected at most {TITLE_MAX} characters, without control characters"
         ));
     }
     Ok(value.to_owned())
@@ -71,14 +71,14 @@ pub(super) fn title(value: &str) -> Parsed<String> {
 pub(super) fn colour(value: &str) -> Parsed<String> {
     let digits = value.strip_prefix('#').unwrap_or_default();
     if digits.len() != 6 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return Err("a colour such as #1a7f37 is expected".to_owned());
+        return Err("expected a colour such as #1a7f37".to_owned());
     }
     Ok(value.to_owned())
 }
 
 pub(super) fn secret(value: &str) -> Parsed<Secret> {
     if value.len() < 8 {
-        return Err("at least 8 characters are expected".to_owned());
+        return Err("expected at least 8 characters".to_owned());
     }
     Ok(Secret::new(value.to_owned()))
 }
@@ -91,14 +91,14 @@ pub(super) fn proxy(value: &str) -> Parsed<Secret> {
     let port = address.and_then(|address| address.rsplit_once(':')?.1.parse::<u16>().ok());
     match port {
         Some(_) => Ok(Secret::new(value.to_owned())),
-        None => Err("a URL such as http://proxy:3128 is expected".to_owned()),
+        None => Err("expected a URL such as http://proxy:3128".to_owned()),
     }
 }
 
 pub(super) fn port(value: &str) -> Parsed<u16> {
     value
         .parse()
-        .map_err(|_| "a port (0 to 65535) is expected".to_owned())
+        .map_err(|_| "expected a port (0 to 65535)".to_owned())
 }
 
 pub(super) fn positive(value: &str) -> Parsed<u64> {
@@ -106,15 +106,15 @@ pub(super) fn positive(value: &str) -> Parsed<u64> {
         .parse()
         .ok()
         .filter(|n| *n > 0)
-        .ok_or_else(|| "a whole number from 1 is expected".to_owned())
+        .ok_or_else(|| "expected a positive integer".to_owned())
 }
 
 pub(super) fn count(value: &str) -> Parsed<usize> {
-    positive(value).and_then(|n| usize::try_from(n).map_err(|_| "a smaller number is expected".to_owned()))
+    positive(value).and_then(|n| usize::try_from(n).map_err(|_| "the number is too large".to_owned()))
 }
 
 pub(super) fn within(value: &str, least: u64, most: u64) -> Parsed<u64> {
-    let expected = || format!("a whole number from {least} to {most} is expected");
+    let expected = || format!("expected an integer from {least} to {most}");
     value
         .parse()
         .ok()
@@ -130,7 +130,7 @@ pub fn boolean(value: &str) -> Parsed<bool> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "1" | "yes" | "on" => Ok(true),
         "false" | "0" | "no" | "off" => Ok(false),
-        _ => Err("true or false is expected".to_owned()),
+        _ => Err("expected true or false".to_owned()),
     }
 }
 
@@ -141,7 +141,7 @@ pub(super) fn ip(value: &str) -> Parsed<IpAddr> {
     let bare = value.strip_prefix('[').and_then(|value| value.strip_suffix(']'));
     bare.unwrap_or(value)
         .parse()
-        .map_err(|_| "an IP address such as 0.0.0.0 or 127.0.0.1 is expected".to_owned())
+        .map_err(|_| "expected an IP address such as 0.0.0.0 or 127.0.0.1".to_owned())
 }
 
 /// Checks a `host:port`. The host is a name, an IPv4 address, or an IPv6 address in brackets.
@@ -149,7 +149,7 @@ pub(super) fn ip(value: &str) -> Parsed<IpAddr> {
 /// # Errors
 /// What is expected.
 pub fn host_port(value: &str) -> Result<String, String> {
-    let expected = || "host:port (such as 10.0.0.1:9848) is expected".to_owned();
+    let expected = || "expected host:port, such as 10.0.0.1:9848".to_owned();
     let (host, port) = value.rsplit_once(':').ok_or_else(expected)?;
     let is_v6 = host.starts_with('[') && host.ends_with(']');
     let is_name = !host.contains([':', '[', ']', '/', ' ']) && !host.is_empty() && host.len() <= 255;
@@ -166,7 +166,7 @@ pub(super) fn client_address(value: &str) -> Parsed<String> {
         .is_ok_and(|address: SocketAddr| address.ip().is_unspecified());
     let address = host_port(value).ok().filter(|_| !is_any);
     address.ok_or_else(|| {
-        "the host:port at which clients reach this node (such as 10.0.0.1:8848) is expected".to_owned()
+        "expected the host:port at which clients reach this node, such as 10.0.0.1:8848".to_owned()
     })
 }
 
@@ -181,7 +181,7 @@ pub(super) fn node_id(value: &str) -> Parsed<u64> {
         Some((name, ordinal)) if !name.is_empty() => {
             let ordinal: Option<u64> = ordinal.parse().ok();
             let id = ordinal.and_then(|ordinal| ordinal.checked_add(1));
-            id.ok_or_else(|| "a number from 1, or a name that ends in -NUMBER, is expected".to_owned())
+            id.ok_or_else(|| "expected a positive integer, or a name that ends in -NUMBER".to_owned())
         }
         _ => positive(value),
     }
@@ -189,7 +189,7 @@ pub(super) fn node_id(value: &str) -> Parsed<u64> {
 
 /// Bytes with an optional unit: `536870912`, `512MiB`, `512M`, `1g`. Units are powers of 1024.
 pub(super) fn bytes(value: &str) -> Parsed<u64> {
-    let expected = || "a number of bytes, with KiB, MiB or GiB if you like, is expected".to_owned();
+    let expected = || "expected a number of bytes with an optional unit (KiB, MiB or GiB)".to_owned();
     let digits = value.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = value.get(digits.len()..).unwrap_or_default().to_ascii_lowercase();
     let factor: u64 = match unit.as_str() {
@@ -209,7 +209,7 @@ pub(super) fn bytes(value: &str) -> Parsed<u64> {
 /// # Errors
 /// What is expected.
 pub fn interval(value: &str) -> Result<std::time::Duration, String> {
-    let expected = || "a time such as 90m, 6h or 1d is expected".to_owned();
+    let expected = || "expected a duration such as 90m, 6h or 1d".to_owned();
     let (number, unit) = value.split_at(value.trim_end_matches(|c: char| c.is_ascii_alphabetic()).len());
     let seconds: u64 = match unit.to_ascii_lowercase().as_str() {
         "m" | "min" => 60,
@@ -230,7 +230,7 @@ pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
         (!host.is_empty() && !host.contains(['/', '*', ' '])).then_some(text)
     };
     let origins: Option<_> = value.split(',').map(origin).collect();
-    origins.ok_or_else(|| "a comma list of origins such as https://tools.example.com is expected".to_owned())
+    origins.ok_or_else(|| "expected a comma-separated list of origins such as https://tools.example.com".to_owned())
 }
 
 /// A comma list of host names.
@@ -240,14 +240,14 @@ pub(super) fn host_names(value: &str) -> Parsed<Vec<String>> {
         (!text.is_empty() && !text.contains([':', '/', '*', ' '])).then_some(text)
     };
     let names: Option<_> = value.split(',').map(name).collect();
-    names.ok_or_else(|| "a comma list of host names such as nacos.example.com is expected".to_owned())
+    names.ok_or_else(|| "expected a comma-separated list of host names such as nacos.example.com".to_owned())
 }
 
 /// A comma list of networks.
 pub(super) fn networks(value: &str) -> Parsed<Vec<Subnet>> {
     let each = value.split(',').map(|text| text.trim().parse::<Subnet>());
     each.collect::<Result<_, _>>()
-        .map_err(|_| "a comma list of networks such as 127.0.0.0/8 is expected".to_owned())
+        .map_err(|_| "expected a comma-separated list of CIDR ranges such as 127.0.0.0/8".to_owned())
 }
 
 /// A comma list of ports and ranges of them.
@@ -258,7 +258,7 @@ pub(super) fn port_ranges(value: &str) -> Parsed<Vec<RangeInclusive<u16>>> {
         (!range.is_empty() && *range.start() > 0).then_some(range)
     };
     let ranges: Option<Vec<_>> = value.split(',').map(range).collect();
-    ranges.ok_or_else(|| "a comma list of ports such as 80,8000-8999 is expected".to_owned())
+    ranges.ok_or_else(|| "expected a comma-separated list of ports such as 80,8000-8999".to_owned())
 }
 
 #[cfg(test)]

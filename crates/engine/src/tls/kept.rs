@@ -32,7 +32,7 @@ pub(super) fn store(copy: &Path, contents: &[Content]) {
     }
     if let Err(error) = replace(copy, &encoded) {
         warn!(
-            "{} cannot be written ({error}): if a renewed certificate is unusable, this server will not start with it",
+            "failed to write {} ({error}): this server will fail to start if a renewed certificate is invalid",
             copy.display()
         );
     }
@@ -51,7 +51,7 @@ pub(super) fn forget(copy: &Path) {
         && error.kind() != io::ErrorKind::NotFound
     {
         warn!(
-            "{} may hold a private key and cannot be deleted: {error}",
+            "failed to delete {}, which may contain a private key: {error}",
             copy.display()
         );
     }

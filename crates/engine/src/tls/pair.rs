@@ -43,8 +43,8 @@ pub enum TlsError {
     },
     /// Certificate and key do not belong together.
     #[error(
-        "the certificate in {} and the key in {} do not belong together (the certificate of the server itself must be \
-         the first of its file)",
+        "the certificate in {} does not match the private key in {} (the server certificate must be the first in its \
+         file)",
         certificates.display(), key.display()
     )]
     Mismatch {
@@ -54,7 +54,7 @@ pub enum TlsError {
         key: PathBuf,
     },
     /// The TLS library refuses the settings.
-    #[error("TLS cannot be set up: {0}")]
+    #[error("failed to configure TLS: {0}")]
     Library(#[from] rustls::Error),
 }
 
@@ -120,9 +120,9 @@ impl Pair {
             },
             // Both are decoded in one step, and an error of the certificate has a variant of its own.
             rustls::Error::InvalidCertificate(why) => {
-                wrong(chain, format!("holds a certificate that cannot be used: {why:?}"))
+                wrong(chain, format!("contains an invalid certificate: {why:?}"))
             }
-            other => wrong(key, format!("holds a key that cannot be used: {other}")),
+            other => wrong(key, format!("contains an invalid private key: {other}")),
         };
         let certified = CertifiedKey::from_der(ders, der, &ring::default_provider()).map_err(unusable)?;
         Ok(Pair {
@@ -166,7 +166,7 @@ impl Authorities {
         let (file, pem) = &contents;
         let ders = certificates(file, pem)?;
         let shown = ders.iter().map(Certificate::of).collect();
-        let unusable = |why: String| wrong(file, format!("holds no authority that can be used: {why}"));
+        let unusable = |why: String| wrong(file, format!("contains no valid CA certificate: {why}"));
         let mut roots = RootCertStore::empty();
         for der in ders {
             roots.add(der).map_err(|error| unusable(error.to_string()))?;
@@ -188,7 +188,7 @@ fn read(path: &Path) -> Result<Content, TlsError> {
             .take(FILE_BYTES_MAX + 1)
             .read_to_end(&mut bytes)?;
         if bytes.len() as u64 > FILE_BYTES_MAX {
-            return Err(io::Error::other("it is larger than 4 MiB"));
+            return Err(io::Error::other("the file exceeds 4 MiB"));
         }
         Ok((path.to_owned(), bytes))
     };
@@ -222,8 +222,8 @@ fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsErr
     if is_encrypted(pem) {
         return Err(wrong(
             path,
-            "holds a key that is protected by a password, which the server cannot ask for: store the key without it \
-             (`openssl pkey -in OLD -out NEW`), readable for the user of the server only",
+            "contains a password-protected private key, which is not supported: decrypt it (`openssl pkey -in OLD \
+             -out NEW`), and make it readable only by the user that runs the server",
         ));
     }
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
@@ -242,7 +242,7 @@ fn is_encrypted(pem: &[u8]) -> bool {
 fn missing(found: &[u8], wanted: &str, convert: &str) -> String {
     // DER begins with a sequence, and so does PKCS#12.
     if found.first() == Some(&0x30) {
-        return format!("holds no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)");
+        return format!("contains no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)");
     }
     let other = String::from_utf8_lossy(found);
     let other = other
@@ -251,9 +251,9 @@ fn missing(found: &[u8], wanted: &str, convert: &str) -> String {
         .and_then(|rest| rest.split("-----").next());
     match other {
         Some(other) => format!(
-            "holds no {wanted} but a {}: are two files mixed up?",
+            "contains a {} instead of a {wanted}: are the files swapped?",
             other.to_lowercase()
         ),
-        None => format!("holds no {wanted} (PEM is expected)"),
+        None => format!("contains no {wanted} in PEM format"),
     }
 }

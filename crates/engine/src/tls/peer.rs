@@ -143,7 +143,7 @@ impl ServerCertVerifier for TokenDecides {
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         Err(rustls::Error::General(
-            "TLS 1.3 is spoken between nodes".to_owned(),
+            "peer connections require TLS 1.3".to_owned(),
         ))
     }
 

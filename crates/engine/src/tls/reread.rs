@@ -117,7 +117,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
         let mut ticks = interval(CHECK_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut hangup = Hangups::listen()
-            .inspect_err(|error| error!(%error, "SIGHUP cannot be received: {name} is reloaded only when its files change"))
+            .inspect_err(|error| error!(%error, "failed to install the SIGHUP handler: {name} is reloaded only when its files change"))
             .ok();
         let mut seen = self.stamps.clone();
         let mut logged: Option<(String, u32)> = None;
@@ -139,7 +139,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
             }
             match result {
                 Ok(()) => {
-                    info!("{name} was reloaded");
+                    info!("reloaded {name}");
                     logged = None;
                 }
                 Err(why) => {
@@ -148,7 +148,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
                             rounds + 1
                         }
                         _ => {
-                            error!("{name} cannot be reloaded, and the previous one stays in use: {why}");
+                            error!("failed to reload {name}; continuing with the previous one: {why}");
                             0
                         }
                     };
@@ -160,7 +160,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
 
     async fn try_reload(self: Arc<Reread<T>>, on_new: impl Fn() + Send + 'static) -> Result<(), String> {
         let reloaded = tokio::task::spawn_blocking(move || self.reload().inspect(|()| on_new())).await;
-        reloaded.unwrap_or_else(|_| Err("reading it panicked".to_owned()))
+        reloaded.unwrap_or_else(|_| Err("the reload panicked".to_owned()))
     }
 
     async fn read_stamps(self: Arc<Reread<T>>) -> Vec<Option<FileStamp>> {

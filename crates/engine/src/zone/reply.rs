@@ -207,7 +207,7 @@ impl<'a> Reply<'a> {
             "records are written only if they fit"
         );
         let written = self.header.emit(&mut BinEncoder::new(self.bytes));
-        assert!(written.is_ok(), "the header has its place");
+        assert!(written.is_ok(), "space for the header is reserved");
     }
 
     fn soa(&mut self) {

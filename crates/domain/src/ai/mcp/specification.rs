@@ -20,10 +20,10 @@ pub enum BadEndpoint {
     #[error("endpointSpecification.type must be DIRECT or REF")]
     Type,
     /// A reference is incomplete.
-    #[error("endpointSpecification.data of the type REF needs namespaceId, groupName and serviceName")]
+    #[error("endpointSpecification.data of type REF requires namespaceId, groupName and serviceName")]
     Reference,
     /// An address is incomplete.
-    #[error("endpointSpecification.data of the type DIRECT needs address and port")]
+    #[error("endpointSpecification.data of type DIRECT requires address and port")]
     Address,
 }
 

@@ -142,9 +142,9 @@ pub(in crate::state) fn account_to_wire(account: &Account) -> wire::CompanyAccou
 pub(in crate::state) fn account_from_wire(
     account: Option<wire::CompanyAccount>,
 ) -> Result<Account, CommandError> {
-    let account = account.ok_or(CommandError::Malformed("an account of the company is missing"))?;
+    let account = account.ok_or(CommandError::Malformed("the external account is missing"))?;
     if account.name.len() > NAME_BYTES_MAX {
-        return Err(CommandError::Malformed("the name of an account is too long"));
+        return Err(CommandError::Malformed("the account name is too long"));
     }
     Ok(Account {
         source: name(account.source)?.into(),
@@ -155,7 +155,7 @@ pub(in crate::state) fn account_from_wire(
 
 fn company_login(login: wire::CompanyLogin) -> Result<CompanyLogin, CommandError> {
     if login.roles.len() > MAPPED_ROLES_MAX {
-        return Err(CommandError::Malformed("a login gives too many roles"));
+        return Err(CommandError::Malformed("too many roles in a login"));
     }
     let roles = login.roles.into_iter().map(|role| Ok(name(role)?.into()));
     Ok(CompanyLogin {
@@ -211,7 +211,7 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<Edit, CommandError> {
         Wire::CreateToken(token) => create_token(token)?,
         Wire::RevokeToken(token) => Edit::RevokeToken(name(token)?),
         Wire::ChangeSecrets(change) if change.set.len() > SET_MAX => {
-            return Err(CommandError::Malformed("there are too many secrets for tokens"));
+            return Err(CommandError::Malformed("too many token secrets"));
         }
         Wire::ChangeSecrets(change) => Edit::ChangeSecrets(SecretsChange {
             cluster: name(change.cluster)?,
@@ -241,7 +241,7 @@ fn create_token(token: wire::ApiToken) -> Result<Edit, CommandError> {
         name: name(token.name)?,
         token: ApiToken {
             hash: TokenHash::stored(&token.hash)
-                .ok_or(CommandError::Malformed("the hash of a token has another length"))?,
+                .ok_or(CommandError::Malformed("invalid token hash length"))?,
             role: name(token.role)?.into(),
             expires_ms: token.expires_ms,
             created_ms: token.created_ms,
@@ -252,7 +252,7 @@ fn create_token(token: wire::ApiToken) -> Result<Edit, CommandError> {
 
 fn secret(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > SECRET_TEXT_MAX {
-        return Err(CommandError::Malformed("a secret for tokens is not possible"));
+        return Err(CommandError::Malformed("invalid token secret"));
     }
     Ok(text.into())
 }
@@ -261,14 +261,14 @@ fn secret(text: String) -> Result<Box<str>, CommandError> {
 fn name(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(CommandError::Malformed(
-            "a name of a user, role or resource is not possible",
+            "invalid user, role or resource name",
         ));
     }
     Ok(text.into())
 }
 
 fn actions(text: &str) -> Result<Actions, CommandError> {
-    Actions::parse(text).ok_or(CommandError::Malformed("an action is neither r, w nor rw"))
+    Actions::parse(text).ok_or(CommandError::Malformed("the action must be r, w or rw"))
 }
 
 #[cfg(test)]

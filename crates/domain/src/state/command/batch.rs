@@ -41,7 +41,7 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
             let publish = publish_from_wire(*put)?;
             if publish.expectation != Expectation::None || !publish.earlier.is_empty() {
                 return Err(CommandError::Malformed(
-                    "a publish in a batch has a part too many",
+                    "unexpected field in a publish step of a batch",
                 ));
             }
             StepChange::Publish(Box::new(publish))

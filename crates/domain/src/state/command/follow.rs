@@ -46,14 +46,14 @@ pub(super) fn from_wire(edit: wire::FollowEdit) -> Result<Edit, CommandError> {
 
 fn each<W, T>(list: Vec<W>, one: impl Fn(W) -> Result<T, CommandError>) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too much for the follower in a batch"));
+        return Err(CommandError::Malformed("too many sync items in a batch"));
     }
     list.into_iter().map(one).collect()
 }
 
 fn text(text: String) -> Result<Box<str>, CommandError> {
     if text.len() > TEXT_BYTES_MAX {
-        return Err(CommandError::Malformed("a text for the follower is too long"));
+        return Err(CommandError::Malformed("a sync field is too long"));
     }
     Ok(text.into())
 }
@@ -103,7 +103,7 @@ fn phase_to_wire(phase: Phase) -> wire::FollowPhase {
 
 fn phase_from_wire(phase: i32) -> Result<Phase, CommandError> {
     let phase = wire::FollowPhase::try_from(phase);
-    let phase = phase.map_err(|_cause| CommandError::Malformed("unknown phase of the follower"))?;
+    let phase = phase.map_err(|_cause| CommandError::Malformed("unknown sync phase"))?;
     Ok(match phase {
         wire::FollowPhase::Running => Phase::Running,
         wire::FollowPhase::Paused => Phase::Paused,
@@ -140,7 +140,7 @@ fn note_to_wire((about, note): &(Followed, Option<Note>)) -> wire::FollowNote {
 }
 
 fn note_from_wire(note: wire::FollowNote) -> Result<(Followed, Option<Note>), CommandError> {
-    let missing = CommandError::Malformed("a note of the follower is about nothing");
+    let missing = CommandError::Malformed("a sync record has no subject");
     let about = match note.about.ok_or(missing)? {
         About::Config(key) => Followed::Config(key_from_wire(Some(key))?),
         About::Persistent(place) => {
@@ -198,7 +198,7 @@ fn copy_to_wire((service, endpoint, copy): &(ServiceKey, Endpoint, Option<Regist
 fn copy_from_wire(
     copy: wire::FollowCopy,
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
-    let place = copy.place.ok_or(CommandError::Malformed("a copy has no place"))?;
+    let place = copy.place.ok_or(CommandError::Malformed("an instance copy has no location"))?;
     let (service, endpoint) = place_from_wire(place)?;
     let copy = copy.instance.map(|instance| instance_from_wire(Some(instance)));
     Ok((service, endpoint, copy.transpose()?))

@@ -94,8 +94,8 @@ fn key_to_wire(key: &LockKey) -> wire::LockKey {
 }
 
 fn key_from_wire(key: Option<wire::LockKey>) -> Result<LockKey, CommandError> {
-    let key = key.ok_or(CommandError::Malformed("the name of a lock is missing"))?;
-    let kind = Kind::parse(&key.kind).ok_or(CommandError::Malformed("the kind of a lock is not known"))?;
+    let key = key.ok_or(CommandError::Malformed("the lock name is missing"))?;
+    let kind = Kind::parse(&key.kind).ok_or(CommandError::Malformed("unknown lock type"))?;
     let name = name(key.name)?.into();
     Ok(LockKey { kind, name })
 }
@@ -104,7 +104,7 @@ fn key_from_wire(key: Option<wire::LockKey>) -> Result<LockKey, CommandError> {
 fn name(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(CommandError::Malformed(
-            "a name of a lock or its owner is not possible",
+            "invalid lock name or owner",
         ));
     }
     Ok(text.into())

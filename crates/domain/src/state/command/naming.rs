@@ -203,7 +203,7 @@ impl NamingCommand {
                 })?,
             },
             Wire::NamingSwitchPut(put) if put.value.len() > NAMING_SWITCH_BYTES_MAX => {
-                return Err(CommandError::Malformed("the value of a switch is too long"));
+                return Err(CommandError::Malformed("the switch value is too long"));
             }
             Wire::NamingSwitchPut(put) => NamingCommand::SwitchPut {
                 name: storable(&put.name)?.into(),
@@ -222,7 +222,7 @@ impl NamingCommand {
 /// Converts each item of a list, which must not exceed the limit of a batch.
 fn each<W, T>(list: Vec<W>, one: impl Fn(W) -> Result<T, CommandError>) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too many of naming in a batch"));
+        return Err(CommandError::Malformed("too many naming items in a batch"));
     }
     list.into_iter().map(one).collect()
 }
@@ -326,7 +326,7 @@ pub(super) fn service_key_from_wire(key: Option<wire::ServiceKey>) -> Result<Ser
     if key.is_storable() && key.as_bytes().len() <= KEY_BYTES_MAX {
         Ok(key)
     } else {
-        Err(CommandError::Malformed("a service is not possible"))
+        Err(CommandError::Malformed("invalid service"))
     }
 }
 
@@ -352,11 +352,11 @@ fn storable(text: &str) -> Result<&str, CommandError> {
     let possible = !text.is_empty() && !text.contains('\0') && text.len() <= KEY_BYTES_MAX;
     possible
         .then_some(text)
-        .ok_or(CommandError::Malformed("a name is not possible"))
+        .ok_or(CommandError::Malformed("invalid name"))
 }
 
 fn port_from_wire(port: u32) -> Result<u16, CommandError> {
-    u16::try_from(port).map_err(|_cause| CommandError::Malformed("a port is not possible"))
+    u16::try_from(port).map_err(|_cause| CommandError::Malformed("invalid port"))
 }
 
 /// Weights are compared and summed up, which NaN or an infinite weight would make meaningless.
@@ -364,7 +364,7 @@ fn weight_from_wire(weight: f64) -> Result<f64, CommandError> {
     if weight.is_finite() && weight >= 0.0 {
         Ok(weight)
     } else {
-        Err(CommandError::Malformed("a weight is not possible"))
+        Err(CommandError::Malformed("invalid weight"))
     }
 }
 
@@ -418,7 +418,7 @@ pub(in crate::state) fn service_from_wire(
 ) -> Result<ServiceMetadata, CommandError> {
     let settings = settings.ok_or(CommandError::Malformed("the settings are missing"))?;
     if !settings.protect_threshold.is_finite() {
-        return Err(CommandError::Malformed("a threshold is not possible"));
+        return Err(CommandError::Malformed("invalid protection threshold"));
     }
     Ok(ServiceMetadata {
         ephemeral: settings.ephemeral,

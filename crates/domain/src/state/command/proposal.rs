@@ -91,7 +91,7 @@ pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
 pub(super) fn from_wire(edit: wire::ProposalEdit) -> Result<ProposalEdit, CommandError> {
     Ok(ProposalEdit {
         edit: serde_json::from_str(&edit.edit)
-            .map_err(|_cause| CommandError::Malformed("the change of a proposal is not known"))?,
+            .map_err(|_cause| CommandError::Malformed("unknown proposal operation"))?,
         steps: batch::from_wire(edit.changes.unwrap_or_default())?,
         resource: edit.resource.map(resource::from_wire).transpose()?.map(Box::new),
     })

@@ -28,7 +28,7 @@ pub(in crate::state) fn to_wire(put: &Put) -> wire::ResourcePut {
 
 pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<Put, CommandError> {
     if put.contents.len() > VERSIONS_MAX {
-        return Err(CommandError::Malformed("too many contents of a resource"));
+        return Err(CommandError::Malformed("too many content items in a resource"));
     }
     let contents = put.contents.into_iter();
     let contents = contents.map(|one| Ok((name(one.version)?, one.content)));
@@ -47,7 +47,7 @@ pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<Put, Command
 /// A text that becomes a part of a row's key.
 fn name(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
-        return Err(CommandError::Malformed("the name of a resource is not possible"));
+        return Err(CommandError::Malformed("invalid resource name"));
     }
     Ok(text.into())
 }

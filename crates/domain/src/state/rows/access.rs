@@ -156,7 +156,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             let row = wire::ApiTokenRow::decode(row).map_err(row_error("API tokens"))?;
             let token = ApiToken {
                 hash: TokenHash::stored(&row.hash)
-                    .ok_or_else(|| row_error("API tokens")("the hash has another length"))?,
+                    .ok_or_else(|| row_error("API tokens")("invalid hash length"))?,
                 role: row.role.into(),
                 expires_ms: row.expires_ms,
                 created_ms: row.created_ms,
@@ -188,7 +188,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
                 LOGINS_REQUIRED => DirectoryChange::LoginsRequired(true),
                 _ => {
                     return Err(row_error("access settings")(
-                        "this version does not know the setting",
+                        "this version does not support the setting",
                     ));
                 }
             }

@@ -16,8 +16,8 @@ pub(in crate::state) use crate::kinds::tables::{COPIES, NOTES, TASK};
 /// All of them.
 pub(in crate::state) const TABLES: [Table; 3] = [TASK, NOTES, COPIES];
 
-const IN_TASK: &str = "followed registry";
-const IN_NOTES: &str = "notes of the follower";
+const IN_TASK: &str = "synced registry";
+const IN_NOTES: &str = "sync records";
 
 /// First bytes of the keys of notes.
 const CONFIG: u8 = b'c';
@@ -35,7 +35,7 @@ pub(in crate::state) fn task(task: &Task, report: &str) -> Bytes {
 
 pub(in crate::state) fn read_task(row: Bytes) -> Result<(Task, Report), RowError> {
     let row = wire::FollowTaskRow::decode(row).map_err(row_error(IN_TASK))?;
-    let task = row.task.ok_or_else(|| row_error(IN_TASK)("it is empty"))?;
+    let task = row.task.ok_or_else(|| row_error(IN_TASK)("the row is empty"))?;
     let task = task_from_wire(task).map_err(row_error(IN_TASK))?;
     Ok((task, row.report.into()))
 }

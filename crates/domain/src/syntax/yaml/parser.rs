@@ -136,7 +136,7 @@ impl<'a> Parser<'a> {
             (Token::StreamEnd, _) => Ok(()),
             (other, place) => {
                 let found = other.name();
-                Err(place.fault(format!("the document has ended, but {found} follows")))
+                Err(place.fault(format!("expected the end of the document, found {found}")))
             }
         }
     }
@@ -148,11 +148,11 @@ impl<'a> Parser<'a> {
             match token {
                 Token::Version(1) if !has_version => has_version = true,
                 Token::Version(_) if has_version => return Err(place.fault("a second %YAML")),
-                Token::Version(_) => return Err(place.fault("the version must be 1.1")),
+                Token::Version(_) => return Err(place.fault("the YAML version must be 1.1")),
                 Token::TagHandle(handle) => {
                     let handle = self.scanner.text(handle);
                     if !self.handles.insert(handle) {
-                        return Err(place.fault("this handle was declared before"));
+                        return Err(place.fault("duplicate tag handle"));
                     }
                 }
                 Token::Directive => {}
@@ -196,7 +196,7 @@ impl<'a> Parser<'a> {
             (other, place) => Err(misplaced(
                 other,
                 place,
-                "an entry of the list, which begins with `-`,",
+                "a list item starting with `-`",
             )),
         }
     }
@@ -331,7 +331,7 @@ impl<'a> Parser<'a> {
         if let (Token::Alias(name), place) = self.scanner.peek()? {
             self.scanner.take()?;
             if !self.anchors.contains(self.scanner.text(name)) {
-                return Err(place.fault("there is no anchor of this name before: put the text in quotes"));
+                return Err(place.fault("undefined anchor: quote the value if it is a string"));
             }
             return Ok(());
         }
@@ -380,7 +380,7 @@ impl<'a> Parser<'a> {
                 (Token::Tag(handle), place) if !has_tag => {
                     let handle = self.scanner.text(handle);
                     if !matches!(handle, [] | ['!'] | ['!', '!']) && !self.handles.contains(handle) {
-                        return Err(place.fault("no %TAG declares the handle of this tag"));
+                        return Err(place.fault("the tag handle is not declared by a %TAG directive"));
                     }
                     has_tag = true;
                 }
@@ -413,7 +413,7 @@ impl<'a> Parser<'a> {
             return Ok(());
         }
         let name: String = text.iter().take(100).collect();
-        Err(place.fault(format!("the key {name} occurs a second time in this mapping")))
+        Err(place.fault(format!("duplicate key {name} in this mapping")))
     }
 
     fn end_merge(&mut self) {
@@ -444,5 +444,5 @@ fn may_be_no_text(text: &[char]) -> bool {
 
 fn misplaced(found: Token, place: Place, expected: &str) -> Fault {
     let found = found.name();
-    place.fault(format!("{expected} is expected here, not {found}"))
+    place.fault(format!("expected {expected}, found {found}"))
 }

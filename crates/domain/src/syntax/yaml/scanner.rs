@@ -69,10 +69,10 @@ impl Token {
             Token::Version(_) | Token::TagHandle(_) | Token::Directive => "a directive",
             Token::DocumentStart => "---",
             Token::DocumentEnd => "...",
-            Token::StreamEnd => "the end of the text",
+            Token::StreamEnd => "the end of the content",
             Token::BlockSequenceStart => "a list",
             Token::BlockMappingStart => "a mapping",
-            Token::BlockEnd => "a line that is indented less",
+            Token::BlockEnd => "a line with less indentation",
             Token::FlowSequenceStart => "[",
             Token::FlowSequenceEnd => "]",
             Token::FlowMappingStart => "{",
@@ -242,7 +242,7 @@ impl<'a> Scanner<'a> {
             '\'' | '"' => self.quoted(found),
             _ if self.begins_plain(found, next) => self.plain(),
             '\t' => Err(self.fault("a tab is not allowed here: indent with spaces")),
-            _ => Err(self.fault(format!("no value can begin with `{found}`: put it in quotes"))),
+            _ => Err(self.fault(format!("a value cannot start with `{found}`: quote it"))),
         }
     }
 
@@ -305,7 +305,7 @@ impl<'a> Scanner<'a> {
 
     fn check_not_required(key: SimpleKey) -> Result<()> {
         if key.is_required {
-            return Err(key.place.fault("a `:` is missing after this key"));
+            return Err(key.place.fault("missing `:` after this key"));
         }
         Ok(())
     }
@@ -389,7 +389,7 @@ impl<'a> Scanner<'a> {
 
     fn flow_end(&mut self, token: Token) -> Result<()> {
         if self.flow_level == 0 {
-            return Err(self.fault(format!("`{}` closes nothing", token.name())));
+            return Err(self.fault(format!("unmatched `{}`", token.name())));
         }
         self.drop_key()?;
         self.flow_level -= 1;
@@ -408,7 +408,7 @@ impl<'a> Scanner<'a> {
     fn block_entry(&mut self) -> Result<()> {
         if self.flow_level == 0 {
             if !self.allows_key {
-                return Err(self.fault("an entry of a list is not allowed here"));
+                return Err(self.fault("a list item is not allowed here"));
             }
             if self.wind(self.column()) {
                 self.push(Token::BlockSequenceStart);
@@ -440,7 +440,7 @@ impl<'a> Scanner<'a> {
             self.allows_key = false;
         } else {
             if self.flow_level == 0 {
-                self.begin_mapping("a second `:` is not allowed here: put the text in quotes")?;
+                self.begin_mapping("a second `:` is not allowed here: quote the value")?;
             }
             self.allows_key = self.flow_level == 0;
         }
@@ -467,7 +467,7 @@ impl<'a> Scanner<'a> {
         self.forward(1);
         let name = self.skip_while(is_word);
         if name.begin == name.end || !is_blank(self.char(0)) {
-            return Err(self.fault("the name of a directive is expected"));
+            return Err(self.fault("expected a directive name"));
         }
         self.skip_while(is_white);
         let token = match self.text(name) {
@@ -489,7 +489,7 @@ impl<'a> Scanner<'a> {
         let minor = self.skip_while(char::is_numeric);
         let is_number = |span: Span| (1..=3).contains(&(span.end - span.begin));
         if dot != '.' || !is_number(major) || !is_number(minor) || !is_blank(self.char(0)) {
-            return Err(self.fault("a version such as 1.1 is expected"));
+            return Err(self.fault("expected a version such as 1.1"));
         }
         let digits = self.text(major).iter();
         let major = digits.fold(0, |all, digit| all * 10 + digit.to_digit(10).unwrap_or_default());
@@ -499,12 +499,12 @@ impl<'a> Scanner<'a> {
     fn tag_handle_directive(&mut self) -> Result<Token> {
         let handle = self.tag_handle()?;
         if !is_white(self.char(0)) {
-            return Err(self.fault("a space is expected after the handle"));
+            return Err(self.fault("expected a space after the tag handle"));
         }
         self.skip_while(is_white);
         self.uri()?;
         if !is_blank(self.char(0)) {
-            return Err(self.fault("the directive must end here"));
+            return Err(self.fault("expected the end of the directive"));
         }
         Ok(Token::TagHandle(handle))
     }
@@ -516,7 +516,7 @@ impl<'a> Scanner<'a> {
             self.skip_line();
         }
         if self.char(0) != END && !self.line_break() {
-            return Err(self.fault("the line must end here"));
+            return Err(self.fault("expected the end of the line"));
         }
         Ok(())
     }
@@ -534,7 +534,7 @@ impl<'a> Scanner<'a> {
         let may_follow = is_blank(next) || matches!(next, '?' | ':' | ',' | ']' | '}' | '%' | '@' | '`');
         if name.begin == name.end || !may_follow {
             return Err(self.fault(format!(
-                "`{indicator}` begins the name of an anchor: put the text in quotes"
+                "`{indicator}` starts an anchor name: quote the value"
             )));
         }
         let token = if indicator == '*' {
@@ -555,7 +555,7 @@ impl<'a> Scanner<'a> {
             self.forward(2);
             self.uri()?;
             if self.char(0) != '>' {
-                return Err(self.fault("a `>` is expected after the tag"));
+                return Err(self.fault("expected `>` after the tag"));
             }
             self.forward(1);
         } else if is_blank(next) {
@@ -571,7 +571,7 @@ impl<'a> Scanner<'a> {
             self.uri()?;
         }
         if !is_blank(self.char(0)) {
-            return Err(self.fault("a space is expected after the tag"));
+            return Err(self.fault("expected a space after the tag"));
         }
         self.tokens.push_back((Token::Tag(handle), place));
         Ok(())
@@ -585,12 +585,12 @@ impl<'a> Scanner<'a> {
         if !is_white(self.char(0)) {
             self.skip_while(is_word);
             if self.char(0) != '!' {
-                return Err(self.fault("a `!` is expected"));
+                return Err(self.fault("expected `!`"));
             }
             self.forward(1);
         }
         if !is_begun {
-            return Err(self.fault("a tag begins with `!`"));
+            return Err(self.fault("a tag must start with `!`"));
         }
         Ok(Span { begin, end: self.at })
     }
@@ -598,7 +598,7 @@ impl<'a> Scanner<'a> {
     fn uri(&mut self) -> Result<()> {
         let uri = self.skip_while(is_uri);
         if uri.begin == uri.end {
-            return Err(self.fault("the name of a tag is expected"));
+            return Err(self.fault("expected a tag name"));
         }
         let mut escapes = self.text(uri).split(|found| *found == '%').skip(1);
         // A sign may stand for the first digit.
@@ -646,12 +646,12 @@ impl<'a> Scanner<'a> {
             match found.to_digit(10) {
                 Some(digit @ 1..) if given.is_none() => given = usize::try_from(digit).ok(),
                 None if !has_sign => has_sign = true,
-                _ => return Err(self.fault("an indentation from 1 to 9 is expected")),
+                _ => return Err(self.fault("expected an indentation indicator from 1 to 9")),
             }
             self.forward(1);
         }
         if !is_blank(self.char(0)) {
-            return Err(self.fault("the text begins on the next line"));
+            return Err(self.fault("the content of a block scalar must start on the next line"));
         }
         Ok(given)
     }
@@ -689,7 +689,7 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         while self.char(0) != quote || (quote == '\'' && self.char(1) == quote) {
             match self.char(0) {
-                END => return Err(place.fault("this quotation mark has no end")),
+                END => return Err(place.fault("missing closing quote")),
                 '\\' if quote == '"' => self.escape()?,
                 '\'' if quote == '\'' => self.forward(2),
                 _ if self.line_break() => self.check_no_document_mark()?,
@@ -709,7 +709,7 @@ impl<'a> Scanner<'a> {
 
     fn check_no_document_mark(&self) -> Result<()> {
         if self.is_document_mark() {
-            return Err(self.fault("the document ends within quotation marks"));
+            return Err(self.fault("unexpected end of document in a quoted string"));
         }
         Ok(())
     }
@@ -726,7 +726,7 @@ impl<'a> Scanner<'a> {
             _ if self.line_break() => return self.check_no_document_mark(),
             other => {
                 return Err(self.fault(format!(
-                    "there is no escape `\\{other}`: write `\\\\`, or use single quotation marks"
+                    "unknown escape sequence `\\{other}`: use `\\\\` or single quotes"
                 )));
             }
         };
@@ -738,7 +738,7 @@ impl<'a> Scanner<'a> {
         });
         let is_char = code.len() == digits && number.is_some_and(|number| number <= u32::from(char::MAX));
         if !is_char {
-            return Err(self.fault(format!("{digits} hexadecimal digits are expected")));
+            return Err(self.fault(format!("expected {digits} hexadecimal digits")));
         }
         self.forward(digits);
         Ok(())
@@ -765,7 +765,7 @@ impl<'a> Scanner<'a> {
             }
         }
         if span.begin == span.end {
-            return Err(place.fault("a value is expected"));
+            return Err(place.fault("expected a value"));
         }
         let style = if is_long { Style::Long } else { Style::Plain };
         self.tokens.push_back((Token::Scalar(style, span), place));

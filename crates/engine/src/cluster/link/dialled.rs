@@ -33,7 +33,7 @@ async fn dial_again_and_again(hub: &Hub, peer: &Peer, kind: LinkKind) {
         let epoch = hub.epoch(kind);
         match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_WITHIN).await {
             // Lanes to the same peer log the reason.
-            Err(error) => debug!(peer = peer.id().0, ?kind, "no link: {error}"),
+            Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => carry(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
         }
         // A link that ended sooner than this counts as a failure. Otherwise a peer that accepts and closes links, for

@@ -9,7 +9,7 @@ pub(super) const LENGTH_BYTES: usize = 4;
 
 /// The length field of a frame exceeds [`LINK_FRAME_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a frame longer than 64 MiB")]
+#[error("the frame exceeds 64 MiB")]
 pub(super) struct TooLong;
 
 /// The beginning of an incomplete frame.

@@ -280,7 +280,7 @@ impl Hub {
             older.ended().await;
         }
         self.counts.opened.fetch_add(1, Ordering::Relaxed);
-        debug!(?link, "a link stands");
+        debug!(?link, "established peer link");
         // Created before the service is notified of the beginning, so that it is always notified of the end.
         let stands = Stands {
             hub: self,
@@ -384,11 +384,11 @@ impl Hub {
     /// Counts and logs the end of a link.
     pub(super) fn note(&self, link: &Link, end: &End) {
         match end {
-            End::Closed => debug!(?link, "a link was closed"),
-            End::Broken(error) => debug!(?link, "a link broke: {error}"),
+            End::Closed => debug!(?link, "closed peer link"),
+            End::Broken(error) => debug!(?link, "peer link failed: {error}"),
             End::Late => {
                 self.counts.late.fetch_add(1, Ordering::Relaxed);
-                debug!(?link, "a link was closed: this node was late");
+                debug!(?link, "closed peer link because this node was suspended too long");
             }
             End::Malformed(why) => {
                 self.counts.malformed.fetch_add(1, Ordering::Relaxed);
@@ -398,7 +398,7 @@ impl Hub {
                         peer,
                         ?kind,
                         silent,
-                        "a stream from another node was closed, because its data is invalid: {why}"
+                        "closed peer stream because of invalid data: {why}"
                     );
                 }
             }

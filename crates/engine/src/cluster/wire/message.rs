@@ -243,10 +243,10 @@ fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, Deco
     while !tail.is_empty() {
         let (entry, length) = codec::decode(&tail)?;
         if index.0.checked_add(1) != Some(entry.id.index.0) {
-            return Err(DecodeError::Malformed("entries that are not contiguous"));
+            return Err(DecodeError::Malformed("log entries are not contiguous"));
         }
         if entries.last().is_some_and(|last| last.checksum != entry.previous) {
-            return Err(DecodeError::Malformed("entries that are not chained"));
+            return Err(DecodeError::Malformed("log entries do not form a checksum chain"));
         }
         index = entry.id.index;
         entries.push(entry);
@@ -254,7 +254,7 @@ fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, Deco
     }
     if entries.len() != append.entry_count as usize {
         return Err(DecodeError::Malformed(
-            "an append with fewer or more entries than it says",
+            "entry count mismatch in append message",
         ));
     }
     Ok(Append {
@@ -278,9 +278,9 @@ fn append_reply_from_proto(reply: pb::AppendReply) -> Result<AppendReply, Decode
 }
 
 fn meta_from_proto(meta: Option<pb::SnapshotMeta>) -> Result<SnapshotMeta, DecodeError> {
-    let meta = meta.ok_or(DecodeError::Malformed("a snapshot piece without its snapshot"))?;
+    let meta = meta.ok_or(DecodeError::Malformed("snapshot chunk has no snapshot metadata"))?;
     let configuration = configuration_from_proto(meta.configuration.unwrap_or_default())
-        .ok_or(DecodeError::Malformed("a membership that contradicts itself"))?;
+        .ok_or(DecodeError::Malformed("inconsistent membership"))?;
     Ok(SnapshotMeta {
         last: entry_id_from_proto(meta.last),
         checksum: Checksum(meta.checksum),

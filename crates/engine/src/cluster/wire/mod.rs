@@ -38,7 +38,7 @@ const MESSAGE_OVERHEAD_BYTES: usize = 96;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
     /// The message exceeds the maximum frame size; nothing was written.
-    #[error("a message of {bytes} bytes is larger than a frame may be ({FRAME_BYTES_MAX})")]
+    #[error("a message of {bytes} bytes exceeds the maximum frame size ({FRAME_BYTES_MAX})")]
     TooLarge {
         /// Size of the message, in bytes.
         bytes: usize,
@@ -49,16 +49,16 @@ pub enum EncodeError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// A well-formed message of an unknown kind, probably from a newer version. It should be ignored and counted.
-    #[error("a kind of message this version does not know")]
+    #[error("this version does not support the message type")]
     Unknown,
     /// No version would send this, so the stream cannot be trusted any more.
     #[error("{0}")]
     Malformed(&'static str),
     /// The head is not a protobuf message.
-    #[error("head: {0}")]
+    #[error("invalid message header: {0}")]
     Head(#[from] prost::DecodeError),
     /// A log entry is damaged.
-    #[error("entry: {0}")]
+    #[error("invalid log entry: {0}")]
     Entry(#[from] CodecError),
 }
 
@@ -113,10 +113,10 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     let (length, rest) = frame
         .split_first_chunk::<LENGTH_BYTES>()
-        .ok_or(DecodeError::Malformed("a frame without head"))?;
+        .ok_or(DecodeError::Malformed("the frame has no header"))?;
     let (head, tail) = rest
         .split_at_checked(u32::from_be_bytes(*length) as usize)
-        .ok_or(DecodeError::Malformed("a head longer than its frame"))?;
+        .ok_or(DecodeError::Malformed("the header is longer than its frame"))?;
     check_size(head)?;
     let head = pb::Message::decode(head)?;
     let carries_tail = matches!(
@@ -124,7 +124,7 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
         Some(pb::message::Body::Append(_) | pb::message::Body::Snapshot(_)) | None
     );
     if !tail.is_empty() && !carries_tail {
-        return Err(DecodeError::Malformed("a tail where there is none"));
+        return Err(DecodeError::Malformed("unexpected data after the message header"));
     }
     message::from_proto(head, Bytes::copy_from_slice(tail))
 }
@@ -154,9 +154,9 @@ fn check_size(head: &[u8]) -> Result<(), DecodeError> {
         let length = usize::try_from(decode_varint(&mut rest)?).unwrap_or(usize::MAX);
         let (body, after) = rest
             .split_at_checked(length)
-            .ok_or(DecodeError::Malformed("a body longer than its head"))?;
+            .ok_or(DecodeError::Malformed("the message body is longer than the header that contains it"))?;
         if number != FORWARD && body.len() > HEAD_BYTES_MAX {
-            return Err(DecodeError::Malformed("a head larger than any that is sent"));
+            return Err(DecodeError::Malformed("the message header exceeds the size limit"));
         }
         check_count(body)?;
         rest = after;
@@ -172,7 +172,7 @@ fn check_count(mut body: &[u8]) -> Result<(), DecodeError> {
         values += 1;
         if values > VALUES_MAX {
             return Err(DecodeError::Malformed(
-                "more values in one message than are ever sent",
+                "too many values in one message",
             ));
         }
     }
@@ -244,7 +244,7 @@ fn split_frame(bytes: &[u8]) -> Result<Option<FrameAndRest<'_>>, DecodeError> {
 fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > FRAME_BYTES_MAX {
-        return Err(DecodeError::Malformed("a frame longer than 16 MiB"));
+        return Err(DecodeError::Malformed("the frame exceeds 16 MiB"));
     }
     Ok(length)
 }

@@ -84,13 +84,13 @@ fn walk(mut message: &[u8], shape: &Shape, left: &mut usize) -> Result<(), WireE
         let length = usize::try_from(decode_varint(&mut message)?).unwrap_or(usize::MAX);
         let (body, rest) = message
             .split_at_checked(length)
-            .ok_or(WireError::Impossible("a part longer than the whole"))?;
+            .ok_or(WireError::Impossible("field length exceeds message length"))?;
         if length > inner.bytes_max {
-            return Err(WireError::Impossible("more buckets than there are"));
+            return Err(WireError::Impossible("too many buckets"));
         }
         *left = left
             .checked_sub(inner.weight)
-            .ok_or(WireError::Impossible("more values than are ever sent"))?;
+            .ok_or(WireError::Impossible("too many values"))?;
         walk(body, inner, left)?;
         message = rest;
     }

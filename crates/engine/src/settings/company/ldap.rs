@@ -105,7 +105,7 @@ impl Ldap {
     pub fn exposure(&self) -> Option<String> {
         let url = self.urls.iter().find(|url| !url.is_tls && !self.starttls)?;
         Some(format!(
-            "passwords travel to the directory {url} in clear text: use ldaps://, or set {STARTTLS}=true"
+            "passwords are sent to the LDAP server {url} in plaintext: use ldaps://, or set {STARTTLS}=true"
         ))
     }
 }
@@ -152,7 +152,7 @@ impl Texts {
             default_role: text(DEFAULT_ROLE),
         };
         if enabled == Some(true) && texts.url.is_none() {
-            sources.mistake(URL, "the address of the directory is missing");
+            sources.mistake(URL, "the URL of the LDAP server is missing");
         }
         texts
     }
@@ -182,7 +182,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     }
     let Some(url) = &texts.url else {
         if let Some(name) = texts.lonely() {
-            sources.mistake(URL, &format!("{name} needs the address of the directory"));
+            sources.mistake(URL, &format!("required when {name} is set"));
         }
         return None;
     };
@@ -193,18 +193,18 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     if starttls && urls.iter().any(|url| url.is_tls) {
         sources.mistake(
             STARTTLS,
-            "ldaps:// connections begin with TLS: use ldap://, or leave this out",
+            "ldaps:// connections already use TLS: use ldap://, or remove this setting",
         );
     }
     let is_clear = |url: &LdapUrl| !url.is_tls && !starttls;
     if texts.ca_file.is_some() && urls.iter().any(is_clear) {
         sources.mistake(
             CA_FILE,
-            "the connection has no TLS: use ldaps://, or set RNACOS_LDAP_STARTTLS=true",
+            "the LDAP connection does not use TLS: use ldaps://, or set RNACOS_LDAP_STARTTLS=true",
         );
     }
     let Some(user_base) = texts.user_base.clone() else {
-        sources.mistake(USER_BASE_DN, "the entry below which users are is missing");
+        sources.mistake(USER_BASE_DN, "the base DN for users is missing");
         return None;
     };
     Some(Ldap {
@@ -230,7 +230,7 @@ fn login(sources: &mut Sources, texts: &Texts, user_base: &str) -> Option<LdapLo
             if texts.user_dn.is_some() {
                 sources.mistake(
                     USER_DN,
-                    "RNACOS_LDAP_BIND_DN finds the user: leave one of the two out",
+                    "conflicts with RNACOS_LDAP_BIND_DN, which is used to search for the user: remove one of them",
                 );
             }
             Some(LdapLogin::Search {
@@ -254,7 +254,7 @@ fn login(sources: &mut Sources, texts: &Texts, user_base: &str) -> Option<LdapLo
                 return Some(LdapLogin::Direct { dns, filter });
             };
             let dn = parsed(sources, USER_DN, dn, |text| {
-                let expected = "a DN with %s for the name of the user is expected";
+                let expected = "expected a DN with %s in place of the username";
                 let has_name = text.contains("=%s");
                 has_name
                     .then(|| text.to_owned())
@@ -266,12 +266,12 @@ fn login(sources: &mut Sources, texts: &Texts, user_base: &str) -> Option<LdapLo
             })
         }
         (Some(_), None) => {
-            let expected = format!("{BIND_DN} needs a password, here or in {BIND_PASSWORD_FILE}");
+            let expected = format!("{BIND_DN} requires a password, in this setting or in {BIND_PASSWORD_FILE}");
             sources.mistake(BIND_PASSWORD, &expected);
             None
         }
         (None, Some(_)) => {
-            sources.mistake(BIND_DN, "the account that the password belongs to is missing");
+            sources.mistake(BIND_DN, "required when a bind password is set");
             None
         }
     }
@@ -287,7 +287,7 @@ fn group_filter(sources: &mut Sources, texts: &Texts) -> Option<String> {
     if texts.group_base.is_none() {
         sources.mistake(
             GROUP_BASE_DN,
-            "RNACOS_LDAP_GROUP_FILTER needs the entry below which groups are",
+            "required when RNACOS_LDAP_GROUP_FILTER is set",
         );
     }
     filter
@@ -310,7 +310,8 @@ fn roles(sources: &mut Sources, texts: &Texts) -> Option<GroupRoles> {
     if let Some((_, group)) = bare.filter(|_| texts.group_base.is_none()) {
         // A group with this name anywhere would do otherwise, also one that somebody else may create.
         let expected = format!(
-            "the entry directly above the group {group} is missing; or write the whole DN of the group"
+            "required because group {group} is not a full DN: set this to the parent DN of the group, or use its \
+             full DN"
         );
         sources.mistake(GROUP_BASE_DN, &expected);
     }
@@ -329,7 +330,7 @@ fn urls(text: &str) -> value::Parsed<Vec<LdapUrl>> {
 }
 
 fn expected_url() -> String {
-    "an address such as ldaps://ldap.example.com is expected, or several, separated by commas".to_owned()
+    "expected one or more comma-separated URLs such as ldaps://ldap.example.com".to_owned()
 }
 
 fn url(text: &str) -> value::Parsed<LdapUrl> {
@@ -365,7 +366,7 @@ fn filter_with_name(text: &str) -> value::Parsed<String> {
     let opened = text.matches('(').count();
     let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();
     if !is_filter || !text.contains("=%s") {
-        return Err("a filter in parentheses with %s for the name is expected, such as (uid=%s)".to_owned());
+        return Err("expected a filter in parentheses with %s in place of the name, such as (uid=%s)".to_owned());
     }
     Ok(text.to_owned())
 }

@@ -64,7 +64,7 @@ impl Texts {
     ) -> Option<String> {
         let server = self.server.as_deref().map(|server| server.trim_end_matches('/'));
         let Some(text) = given.cloned().or_else(|| Some(format!("{}{path}", server?))) else {
-            sources.mistake(name, &format!("it is missing, and so is {SERVER_URL}"));
+            sources.mistake(name, &format!("required when {SERVER_URL} is not set"));
             return None;
         };
         let name = if given.is_some() { name } else { SERVER_URL };
@@ -81,7 +81,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     }
     for name in [CLIENT_ID, CLIENT_SECRET, REDIRECT_URI] {
         if !sources.has(name) {
-            sources.mistake(name, &format!("it is missing: {ENABLE} needs it"));
+            sources.mistake(name, &format!("required by {ENABLE}"));
         }
     }
     let authorization = texts.address(

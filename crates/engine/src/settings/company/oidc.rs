@@ -96,7 +96,7 @@ impl Oidc {
         };
         let clear = addresses.into_iter().find(|url| !url.starts_with("https://"))?;
         Some(format!(
-            "logins at the identity provider {clear} travel in clear text, and whoever reads along can use them: use https://"
+            "logins through the identity provider {clear} are sent in plaintext and can be intercepted: use https://"
         ))
     }
 }
@@ -119,7 +119,7 @@ impl Texts {
     fn take(sources: &mut Sources) -> Texts {
         let scopes = |text: &str| {
             let has_id = text.split_whitespace().any(|scope| scope == "openid");
-            let expected = "scopes separated by spaces are expected, and `openid` among them";
+            let expected = "expected space-separated scopes that include `openid`";
             has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
         };
         Texts {
@@ -163,7 +163,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         if !is_given {
             sources.mistake(
                 name,
-                &format!("it is missing: {given} is set, and logins need both"),
+                &format!("required when {given} is set"),
             );
         }
     }
@@ -187,7 +187,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
 
 /// An HTTP address without a login in it.
 pub(super) fn address(text: &str) -> value::Parsed<String> {
-    let expected = || "an address such as https://login.example.com is expected".to_owned();
+    let expected = || "expected a URL such as https://login.example.com".to_owned();
     let uri: http::Uri = text.parse().map_err(|_| expected())?;
     let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
     let has_host = uri.host().is_some_and(|host| !host.is_empty());
@@ -203,7 +203,7 @@ pub(super) fn address(text: &str) -> value::Parsed<String> {
 /// An address of this server that the provider may send people to.
 pub(super) fn callback(text: &str) -> value::Parsed<String> {
     let expected = format!(
-        "an address of this server that ends with {} is expected",
+        "expected a URL of this server that ends with {}",
         CALLBACKS[0]
     );
     let url = address(text).map_err(|_| expected.clone())?;
