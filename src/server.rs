@@ -333,7 +333,9 @@ impl Server {
         if status.leads() && status.raft.configuration.voters.len() > 1 && status.failure.is_none() {
             match handle.transfer(None, clock::now() + HAND_OVER_WITHIN).await {
                 Ok(()) => tracing::info!("transferred leadership"),
-                Err(refusal) => tracing::warn!(%refusal, "failed to transfer leadership; the other nodes will elect a leader"),
+                Err(refusal) => {
+                    tracing::warn!(%refusal, "failed to transfer leadership; the other nodes will elect a leader")
+                }
             }
         }
         clients.begin();
@@ -342,7 +344,9 @@ impl Server {
         let stopped = node.drained(shutdown_timeout).await;
         let closing = tokio::task::spawn_blocking(move || discovery.close());
         if !matches!(tokio::time::timeout(shutdown_timeout, closing).await, Ok(Ok(()))) {
-            tracing::warn!("the most recent instances may not have been saved to disk; clients will register them again");
+            tracing::warn!(
+                "the most recent instances may not have been saved to disk; clients will register them again"
+            );
         }
         network.begin();
         let hung_up = network.drained(shutdown_timeout).await;

@@ -113,7 +113,11 @@ async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
     let deadline = Instant::now() + SAYS_SO;
     loop {
         if let Some(status) = node.ended()? {
-            anyhow::ensure!(!status.success(), "exited with code 0, expected a failure; output:\n{}", node.said());
+            anyhow::ensure!(
+                !status.success(),
+                "exited with code 0, expected a failure; output:\n{}",
+                node.said()
+            );
             anyhow::ensure!(
                 status.code().is_some(),
                 "terminated by {}; output:\n{}",
@@ -140,13 +144,20 @@ async fn never_serves(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> 
     loop {
         let ended = node.ended()?;
         if let Some(status) = ended {
-            anyhow::ensure!(!status.success(), "exited with code 0, expected a failure; output:\n{}", node.said());
+            anyhow::ensure!(
+                !status.success(),
+                "exited with code 0, expected a failure; output:\n{}",
+                node.said()
+            );
         }
         let written = node
             .client(Duration::from_secs(3))
             .publish("errors", "must not be taken")
             .await;
-        anyhow::ensure!(!written.is_done(), "the node accepted a write that it should reject");
+        anyhow::ensure!(
+            !written.is_done(),
+            "the node accepted a write that it should reject"
+        );
         if ended.is_some() || missing(&node.said(), words).is_empty() || Instant::now() > deadline {
             return said_with(node, words);
         }
@@ -214,7 +225,10 @@ async fn folder_locked(ground: &Ground<'_>) -> anyhow::Result<Shown> {
         .client(Duration::from_secs(5))
         .publish("errors", "the first goes on")
         .await;
-    anyhow::ensure!(still.is_done(), "the first server stopped accepting writes: {still:?}");
+    anyhow::ensure!(
+        still.is_done(),
+        "the first server stopped accepting writes: {still:?}"
+    );
     Ok(shown)
 }
 
@@ -277,7 +291,10 @@ async fn token(ground: &Ground<'_>, of_joiner: Option<&str>) -> anyhow::Result<S
         .raft_status()
         .await
         .context("the bootstrap node is not responding")?;
-    anyhow::ensure!(status.leads, "the bootstrap node is no longer the leader: {status:?}");
+    anyhow::ensure!(
+        status.leads,
+        "the bootstrap node is no longer the leader: {status:?}"
+    );
     for node in [&founder, &joiner] {
         anyhow::ensure!(
             !node.said().contains(TOKEN.1),

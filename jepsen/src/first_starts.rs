@@ -64,7 +64,10 @@ pub async fn run(
         ));
         std::fs::remove_dir_all(&node.spec.directory)?;
     }
-    report.figure("starts that served all acknowledged writes", format!("{right} of {count}"));
+    report.figure(
+        "starts that served all acknowledged writes",
+        format!("{right} of {count}"),
+    );
     report.figure("from start to first acknowledged write", &first_writes);
     report.figure("from SIGTERM to exit", &ends);
     report.figure("lowest load average at a start", format!("{lowest_load:.1}"));

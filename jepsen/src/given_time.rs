@@ -149,7 +149,10 @@ async fn kill_at_the_moment(
     let (key, leader) = (name(round), cluster.wait_for_leader(HEAL_PATIENCE).await?);
     let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
     let published = client.publish(&key, BEFORE).await;
-    anyhow::ensure!(published.is_done(), "failed to publish the initial content: {published:?}");
+    anyhow::ensure!(
+        published.is_done(),
+        "failed to publish the initial content: {published:?}"
+    );
     let (now, moment) = (SystemTime::now(), Instant::now() + AHEAD);
     let at = now.duration_since(UNIX_EPOCH)? + AHEAD + offsets[leader];
     plan_change(&mut client, &key, at).await?;

@@ -43,7 +43,9 @@ pub async fn run(
         let killed = Instant::now();
         writers.stop().await;
         if let Err(error) = cluster.repair(START_PATIENCE).await {
-            report.violate(format!("round {round}: the cluster did not recover after kill -9 of all nodes: {error:#}"));
+            report.violate(format!(
+                "round {round}: the cluster did not recover after kill -9 of all nodes: {error:#}"
+            ));
             break;
         }
         recoveries.add(killed.elapsed());

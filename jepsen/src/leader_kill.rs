@@ -105,7 +105,10 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     report.figure("leaders killed", failovers.count());
     report.figure("first acknowledged write after a kill", &failovers);
     report.figure("of these, without a disk stall", &on_a_sound_disk);
-    report.figure("disk sync latency, measured alongside the servers", probe.durations());
+    report.figure(
+        "disk sync latency, measured alongside the servers",
+        probe.durations(),
+    );
     ledger.check(&addresses, &mut report).await;
     if let Some(limit) = plan.failover_p99 {
         judge_time(&on_a_sound_disk, limit, plan.count, &mut report);

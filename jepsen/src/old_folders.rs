@@ -55,7 +55,10 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
         cluster.nodes[place].start()?;
         let told = says(&mut cluster.nodes[place], "has left cluster").await;
         report.demand(told, || {
-            format!("old node {} was not notified that it no longer belongs to the cluster", place + 1)
+            format!(
+                "old node {} was not notified that it no longer belongs to the cluster",
+                place + 1
+            )
         });
         watch
             .end(&mut cluster.nodes[0], "an old member", &mut report)
@@ -65,7 +68,9 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     let watch = Watch::start(&ledger, &survivor);
     stranger.start()?;
     let told = says(&mut stranger, "belongs to cluster").await;
-    report.demand(told, || "the node from another cluster was not notified of the cluster mismatch".to_owned());
+    report.demand(told, || {
+        "the node from another cluster was not notified of the cluster mismatch".to_owned()
+    });
     watch
         .end(&mut cluster.nodes[0], "a node of another cluster", &mut report)
         .await;
@@ -172,7 +177,9 @@ async fn run_a_copy(cluster: &mut Cluster, ledger: &Arc<Ledger>, report: &mut Re
     let watch = Watch::start(ledger, &cluster.addresses());
     copy.start()?;
     let told = says(&mut copy, "another process runs as node 3").await;
-    report.demand(told, || "the copy of node 3's data directory was not rejected".to_owned());
+    report.demand(told, || {
+        "the copy of node 3's data directory was not rejected".to_owned()
+    });
     watch
         .end(&mut cluster.nodes[2], "a copy of its data directory", report)
         .await;

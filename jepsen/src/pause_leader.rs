@@ -67,7 +67,10 @@ pub async fn run(server: &Path, scratch: &Scratch, rounds: usize, pause: Duratio
         "new leader while the old one was paused",
         format!("{} of {rounds}", tally.new_leaders),
     );
-    report.figure("queued writes acknowledged after resuming", tally.acknowledged_late);
+    report.figure(
+        "queued writes acknowledged after resuming",
+        tally.acknowledged_late,
+    );
     report.figure("queued writes not acknowledged", tally.refused_late);
     report.figure("queued linearizable reads served", tally.fresh_reads);
     report.demand(tally.new_leaders == rounds, || {

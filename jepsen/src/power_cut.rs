@@ -61,7 +61,9 @@ pub async fn run(
         writers.stop().await;
         cuts += 1;
         if let Err(error) = cluster.repair(START_PATIENCE).await {
-            report.violate(format!("round {round}: the cluster did not recover after the power cut: {error:#}"));
+            report.violate(format!(
+                "round {round}: the cluster did not recover after the power cut: {error:#}"
+            ));
             break;
         }
         let written = ledger.count(Said::Done) - before;

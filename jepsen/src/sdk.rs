@@ -63,7 +63,11 @@ impl Sdk {
             .stdout(Stdio::piped())
             .stderr(std::fs::File::create(home.join("stderr"))?)
             .spawn()?;
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).context("failed to open pipes to the SDK process")?;
+        let (input, output) = child
+            .stdin
+            .take()
+            .zip(child.stdout.take())
+            .context("failed to open pipes to the SDK process")?;
         let inbox = Arc::default();
         let receiver = Arc::clone(&inbox);
         std::thread::spawn(move || receive(output, &receiver));

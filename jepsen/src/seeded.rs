@@ -154,7 +154,10 @@ async fn look_for(
                 return Ok(());
             }
             Verdict::Void if found.figure_of("disks").starts_with("none") => {
-                report.void(format!("{}: power cuts cannot be simulated on this host", bug.name));
+                report.void(format!(
+                    "{}: power cuts cannot be simulated on this host",
+                    bug.name
+                ));
                 return Ok(());
             }
             Verdict::Void | Verdict::Passed => {}

@@ -34,9 +34,7 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
         let volume = match SmallVolume::mount(directory.join("volume"), size << 20) {
             Ok(volume) => volume,
             Err(error) => {
-                report.void(format!(
-                    "failed to mount a tmpfs (requires root): {error:#}"
-                ));
+                report.void(format!("failed to mount a tmpfs (requires root): {error:#}"));
                 return Ok(report);
             }
         };

@@ -108,10 +108,7 @@ impl Subscribers {
         let wrong = std::mem::take(&mut *self.shared.wrong.lock().unwrap_or_else(PoisonError::into_inner));
         wrong.into_iter().for_each(|what| report.violate(what));
         report.figure("lists received by gRPC clients", self.shared.lists.load(Relaxed));
-        report.figure(
-            "gRPC client reconnects",
-            self.shared.reconnected.load(Relaxed),
-        );
+        report.figure("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
     }
 }
 

@@ -364,9 +364,9 @@ impl Listener {
             notes.told.add(took);
             if took > self.told_within {
                 let ms = took.as_millis();
-                notes
-                    .wrong
-                    .push(format!("a listener was notified of change {change} after {ms} ms"));
+                notes.wrong.push(format!(
+                    "a listener was notified of change {change} after {ms} ms"
+                ));
             }
         });
     }

@@ -90,8 +90,7 @@ async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyho
         offers_gzip: !arguments.plain,
     };
     let figures = Box::pin(capacity::run(case, &plan)).await;
-    let figures =
-        figures.with_context(|| format!("{case:?} failed; server output:\n{}", server.said()))?;
+    let figures = figures.with_context(|| format!("{case:?} failed; server output:\n{}", server.said()))?;
     Ok(say(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {

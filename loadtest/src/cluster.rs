@@ -193,7 +193,9 @@ impl Servers {
             totals.push(Totals {
                 usage: procfs::usage(&[child.pid()])?,
                 threads: procfs::threads(child.pid())?,
-                metrics: metrics_text(address.parse()?).await.context("failed to fetch metrics")?,
+                metrics: metrics_text(address.parse()?)
+                    .await
+                    .context("failed to fetch metrics")?,
             });
         }
         Ok(totals)

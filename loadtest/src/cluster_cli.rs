@@ -90,6 +90,9 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
             }
         }
     }
-    anyhow::ensure!(errors == 0, "requests that failed or returned an incorrect response: {errors}");
+    anyhow::ensure!(
+        errors == 0,
+        "requests that failed or returned an incorrect response: {errors}"
+    );
     Ok(())
 }

@@ -100,10 +100,15 @@ pub struct Row {
 impl Comparison {
     /// Reads the description of a comparison from a JSON file.
     pub fn load(path: &Path) -> anyhow::Result<Self> {
-        let text = std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))?;
+        let text =
+            std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))?;
         let comparison: Self =
             serde_json::from_str(&text).with_context(|| format!("failed to parse {}", path.display()))?;
-        anyhow::ensure!(!comparison.peers.is_empty(), "{} defines no peers", path.display());
+        anyhow::ensure!(
+            !comparison.peers.is_empty(),
+            "{} defines no peers",
+            path.display()
+        );
         anyhow::ensure!(
             comparison.rounds > 0,
             "{}: rounds must be at least 1",

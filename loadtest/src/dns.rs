@@ -141,7 +141,11 @@ impl Asker {
                 answer.response_code == ResponseCode::NoError && found.into_iter().eq(expected)
             }
         };
-        anyhow::ensure!(is_right, "incorrect DNS response for {}:\n{answer}", name(service));
+        anyhow::ensure!(
+            is_right,
+            "incorrect DNS response for {}:\n{answer}",
+            name(service)
+        );
         Ok(())
     }
 }

@@ -163,7 +163,9 @@ pub fn grown(steps: &[Step]) -> Vec<String> {
 impl Grown {
     /// Creates the description of an empty server.
     pub fn new(plan: Plan) -> anyhow::Result<Self> {
-        let address = *resolve(&plan.addresses)?.first().context("no address specified")?;
+        let address = *resolve(&plan.addresses)?
+            .first()
+            .context("no address specified")?;
         Ok(Self {
             name: plan.name.clone(),
             empty_bytes: procfs::usage(&plan.pids)?.rss_bytes,

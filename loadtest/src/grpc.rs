@@ -399,7 +399,11 @@ fn payload_of(frame: Frame, manner: Manner) -> Result<Payload, CallError> {
     let message = match frame.compressed {
         false => frame.message,
         true if manner.offers_gzip => unpacked(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
-        true => return Err(not_nacos("the response is compressed although compression was not requested")),
+        true => {
+            return Err(not_nacos(
+                "the response is compressed although compression was not requested",
+            ));
+        }
     };
     Payload::decode(message).map_err(not_nacos)
 }

@@ -252,7 +252,9 @@ impl Connection {
 
     async fn read_more(&mut self) -> Result<(), ExchangeError> {
         if self.inbound.len() >= ANSWER_BYTES_MAX {
-            return Err(ExchangeError::Malformed("response exceeds the size limit of this client"));
+            return Err(ExchangeError::Malformed(
+                "response exceeds the size limit of this client",
+            ));
         }
         let read = self
             .stream
@@ -284,9 +286,12 @@ fn header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
 fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
     let text = std::str::from_utf8(line).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
     let digits = text.split(';').next().unwrap_or("").trim();
-    let size = usize::from_str_radix(digits, 16).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
+    let size =
+        usize::from_str_radix(digits, 16).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
     if size > ANSWER_BYTES_MAX {
-        return Err(ExchangeError::Malformed("chunk exceeds the size limit of this client"));
+        return Err(ExchangeError::Malformed(
+            "chunk exceeds the size limit of this client",
+        ));
     }
     Ok(size)
 }

@@ -99,7 +99,8 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
         "the server did not shut down cleanly ({status:?}); output:\n{}",
         child.said()
     );
-    let counts = std::fs::read_to_string(scratch.path().join(COUNTS)).context("failed to read the valgrind output")?;
+    let counts =
+        std::fs::read_to_string(scratch.path().join(COUNTS)).context("failed to read the valgrind output")?;
     let summary = counts.lines().find_map(|line| line.strip_prefix("summary:"));
     Ok(summary
         .context("the valgrind output contains no summary")?

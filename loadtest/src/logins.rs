@@ -131,7 +131,10 @@ pub async fn require_logins(address: SocketAddr, password: &str) -> anyhow::Resu
         if token != NO_TOKEN {
             break token;
         }
-        anyhow::ensure!(begun.elapsed() < PATIENCE, "timed out waiting for the administrator to be created");
+        anyhow::ensure!(
+            begun.elapsed() < PATIENCE,
+            "timed out waiting for the administrator to be created"
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
     let mut request = Vec::new();
@@ -188,7 +191,9 @@ pub(crate) async fn login(address: SocketAddr, user: &str, password: &str) -> an
     )
     .await?;
     let body: Value = serde_json::from_str(&body)?;
-    let token = body["accessToken"].as_str().context("the login response contains no token")?;
+    let token = body["accessToken"]
+        .as_str()
+        .context("the login response contains no token")?;
     Ok(token.to_owned())
 }
 

@@ -49,7 +49,10 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         running.push((subject, child, scratch));
     }
     let mut subjects = running.iter().map(|(subject, ..)| subject.clone());
-    let (guarded, open) = subjects.next().zip(subjects.next()).context("expected two servers")?;
+    let (guarded, open) = subjects
+        .next()
+        .zip(subjects.next())
+        .context("expected two servers")?;
     require_logins(guarded.address, PASSWORD).await?;
     let plan = LoginsPlan {
         guarded,

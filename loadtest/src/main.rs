@@ -507,7 +507,10 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
             figures.line()
         })?;
     }
-    anyhow::ensure!(wrong == 0, "requests that failed or returned an incorrect response: {wrong}");
+    anyhow::ensure!(
+        wrong == 0,
+        "requests that failed or returned an incorrect response: {wrong}"
+    );
     Ok(())
 }
 
@@ -595,8 +598,12 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
 }
 
 fn lone_node(server: &Path, port: u16, scratch: &Scratch) -> anyhow::Result<Program> {
-    let path = std::fs::canonicalize(server)
-        .with_context(|| format!("{} (build the server, or specify --server or --address)", server.display()))?;
+    let path = std::fs::canonicalize(server).with_context(|| {
+        format!(
+            "{} (build the server, or specify --server or --address)",
+            server.display()
+        )
+    })?;
     let environment = [
         ("RNACOS_HTTP_PORT", port.to_string()),
         ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
@@ -637,7 +644,10 @@ async fn side_by_side(arguments: CompareArguments) -> anyhow::Result<()> {
         report.table()
     })?;
     let wrong: u64 = report.rows.iter().map(|row| row.errors).sum();
-    anyhow::ensure!(wrong == 0, "requests that failed or returned an incorrect response: {wrong}");
+    anyhow::ensure!(
+        wrong == 0,
+        "requests that failed or returned an incorrect response: {wrong}"
+    );
     Ok(())
 }
 

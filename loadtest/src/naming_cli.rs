@@ -234,7 +234,10 @@ pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
             arguments.servers.tell(&figures)?;
         }
     }
-    anyhow::ensure!(missing == 0, "subscribers that did not receive the complete list: {missing}");
+    anyhow::ensure!(
+        missing == 0,
+        "subscribers that did not receive the complete list: {missing}"
+    );
     Ok(())
 }
 

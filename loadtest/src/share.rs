@@ -45,9 +45,7 @@ impl Share {
             fs::read_to_string(folder.join("cgroup.subtree_control")).unwrap_or_default()
         });
         let Some(parent) = parent else {
-            bail!(
-                "--share requires the cgroup `cpu` controller, which is not available on this host"
-            );
+            bail!("--share requires the cgroup `cpu` controller, which is not available on this host");
         };
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("rnacos-loadtest-{}-{number}", std::process::id());

@@ -197,7 +197,10 @@ impl Log {
         let kept = from.prev();
         let term = self.term(kept).expect("the entry before a truncation exists");
         if let Some(known) = self.checksum(kept) {
-            assert!(known == previous, "checksum chain mismatch in truncation at {from}");
+            assert!(
+                known == previous,
+                "checksum chain mismatch in truncation at {from}"
+            );
         }
         while let Some(entry) = self.cache.back() {
             if entry.index() < from {

@@ -102,10 +102,7 @@ impl Writes {
 
     /// Handles the confirmation of all writes up to `token`. Returns the index up to which the log is thereby durable.
     pub(crate) fn confirm(&mut self, token: Token) -> Option<Index> {
-        assert!(
-            token < self.next,
-            "write {token} was confirmed but never issued"
-        );
+        assert!(token < self.next, "write {token} was confirmed but never issued");
         self.confirmed = self.confirmed.max(token);
         let mut proven = None;
         while let Some(claim) = self.claims.front() {

@@ -214,8 +214,11 @@ impl Conversation {
         let name = payload.type_name();
         if is_node_only(name) {
             let refusal = format!("{name} is only accepted from cluster nodes, not from clients.");
-            self.gateway
-                .complain(self.line.remote, "request was rejected", &format_args!("{refusal}"));
+            self.gateway.complain(
+                self.line.remote,
+                "request was rejected",
+                &format_args!("{refusal}"),
+            );
             return EncodedAnswer::error(code::BAD_REQUEST, &refusal);
         }
         if self.gateway.readiness.is_loading() {
@@ -373,8 +376,11 @@ impl Conversation {
         let room = u32::try_from(frame.len().div_ceil(1 << 10)).unwrap_or(u32::MAX);
         let Ok(_room) = self.answers.try_acquire_many(room) else {
             self.gateway.metrics.overrun.fetch_add(1, Ordering::Relaxed);
-            self.gateway
-                .complain(self.line.remote, "response was aborted", &"the client is not reading its responses");
+            self.gateway.complain(
+                self.line.remote,
+                "response was aborted",
+                &"the client is not reading its responses",
+            );
             stream.send_reset(Reason::ENHANCE_YOUR_CALM);
             return;
         };
@@ -382,8 +388,11 @@ impl Conversation {
             .await
             .is_err()
         {
-            self.gateway
-                .complain(self.line.remote, "response was aborted", &"the client read the response too slowly");
+            self.gateway.complain(
+                self.line.remote,
+                "response was aborted",
+                &"the client read the response too slowly",
+            );
             stream.send_reset(Reason::CANCEL);
         }
     }

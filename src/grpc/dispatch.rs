@@ -330,7 +330,10 @@ impl Table {
     pub(super) fn new(rows: impl Iterator<Item = &'static Row>) -> Table {
         let rows: Vec<_> = rows.collect();
         let by_name: HashMap<_, _> = rows.iter().enumerate().map(|(at, row)| (row.name, at)).collect();
-        assert!(by_name.len() == rows.len(), "each request type has exactly one handler");
+        assert!(
+            by_name.len() == rows.len(),
+            "each request type has exactly one handler"
+        );
         Table { rows, by_name }
     }
 
@@ -381,7 +384,10 @@ pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
     caught.unwrap_or_else(|_panic| {
         // The panic hook has already logged the message.
         metrics.panics.fetch_add(1, Relaxed);
-        EncodedAnswer::error(code::FAILED, "internal server error; the outcome of the request is unknown")
+        EncodedAnswer::error(
+            code::FAILED,
+            "internal server error; the outcome of the request is unknown",
+        )
     })
 }
 

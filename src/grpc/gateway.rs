@@ -109,7 +109,9 @@ impl Gateway {
     pub(super) fn services(&self) -> &Arc<Services> {
         match &self.services {
             Some(services) => services,
-            None => unreachable!("handlers that need services are registered only on a server that has services"),
+            None => {
+                unreachable!("handlers that need services are registered only on a server that has services")
+            }
         }
     }
 

@@ -195,11 +195,7 @@ impl Dialect {
                 let text = format!("Method '{method}' is not supported.");
                 reply::spring_error(StatusCode::METHOD_NOT_ALLOWED, JSON, &text, path)
             }
-            Dialect::Plain => reply::reply(
-                StatusCode::METHOD_NOT_ALLOWED,
-                Some(TEXT),
-                "method not allowed",
-            ),
+            Dialect::Plain => reply::reply(StatusCode::METHOD_NOT_ALLOWED, Some(TEXT), "method not allowed"),
         }
     }
 }

@@ -28,9 +28,7 @@ pub(super) enum Broken {
     #[error("the request has more than {PARAMETERS_MAX} parameters")]
     TooMany,
     /// The `Content-Type` of a multipart form does not name its boundary.
-    #[error(
-        "Content-Type multipart/form-data has no boundary: let the HTTP client set this header"
-    )]
+    #[error("Content-Type multipart/form-data has no boundary: let the HTTP client set this header")]
     NoBoundary,
     /// The last boundary of a multipart form is missing.
     #[error("the multipart form has no closing boundary at the start of a line")]

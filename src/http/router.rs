@@ -27,7 +27,12 @@ static TABLE: LazyLock<HashMap<&'static str, Methods>> = LazyLock::new(|| {
     for (position, route) in ROUTES.iter().enumerate() {
         let methods = table.entry(route.path).or_insert([None; Verb::COUNT]);
         let before = methods[route.verb as usize].replace(position);
-        assert!(before.is_none(), "duplicate route {:?} {}", route.verb, route.path);
+        assert!(
+            before.is_none(),
+            "duplicate route {:?} {}",
+            route.verb,
+            route.path
+        );
     }
     table
 });

@@ -161,7 +161,7 @@ fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u6
         .saturating_sub(storage::RESERVE_BYTES.min(volume.total_bytes / 10));
     if free < needed {
         return Err(format!(
-            "{free} bytes are free beside the reserve, {needed} may be needed"
+            "not enough disk space: {free} bytes are free excluding the reserve, up to {needed} are needed"
         ));
     }
     let path = plan.dir.join(format!("rnacos-node{node}.unfinished"));

@@ -35,9 +35,9 @@ impl Certificates {
             };
             let folder = folder.clone();
             let loaded = blocking(move || Tls::load_or_kept(files, protocol, Some(&folder))).await?;
-            Ok(Some(
-                loaded.with_context(|| format!("invalid TLS configuration: fix or unset {names}"))?,
-            ))
+            Ok(Some(loaded.with_context(|| {
+                format!("invalid TLS configuration: fix or unset {names}")
+            })?))
         };
         let grpc = "RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE";
         let grpc = load(&network.grpc_tls, Protocol::Http2, grpc).await?;

@@ -235,7 +235,9 @@ pub(super) async fn join(
              gRPC address of a member, or RNACOS_DATA_DIR to an empty directory"
         ),
     };
-    startup.set(&format!("this node is joining the cluster through {join_address}"));
+    startup.set(&format!(
+        "this node is joining the cluster through {join_address}"
+    ));
     if through.is_none() && is_own(join_address, &settings.node_address).await {
         bail!(
             "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: set it to the address of a cluster \
@@ -315,7 +317,10 @@ async fn ask_to_join(
             }
             Attempt::AskInstead(_) => "the leader is changing".to_owned(),
             Attempt::Refused(sentence) => {
-                bail!("{address} rejected the join request of node {}: {sentence}", member.id)
+                bail!(
+                    "{address} rejected the join request of node {}: {sentence}",
+                    member.id
+                )
             }
             Attempt::NotNow(obstacle) => obstacle,
         };

@@ -139,9 +139,8 @@ pub(super) async fn gather(
             return Ok(Gathered::Founder);
         }
         startup.set(&match waits_for.is_empty() {
-            true => {
-                "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster".to_owned()
-            }
+            true => "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
+                .to_owned(),
             false => format!(
                 "this node is waiting for these nodes in RNACOS_RAFT_MEMBERS: {}",
                 waits_for.join(", ")

@@ -84,9 +84,7 @@ impl Services {
             None => Needs::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write),
         };
         self.access.allow(caller, &needs)?;
-        self.configs
-            .log
-            .needs_level(LEVEL_4, "namespace settings need")?;
+        self.configs.log.needs_level(LEVEL_4, "namespace settings need")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed

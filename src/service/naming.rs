@@ -385,9 +385,9 @@ impl ServiceRegistry {
             OperationResult::Full => Err(Error::Overloaded(
                 "this node has reached its instance limit".to_owned(),
             )),
-            OperationResult::NotHere => {
-                Err(Error::Unavailable("the service registry on this node is starting".to_owned()))
-            }
+            OperationResult::NotHere => Err(Error::Unavailable(
+                "the service registry on this node is starting".to_owned(),
+            )),
             done @ (OperationResult::Yes | OperationResult::Beat { .. } | OperationResult::UnknownBeat) => {
                 Ok(done)
             }

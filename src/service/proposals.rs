@@ -87,7 +87,8 @@ impl Proposals {
         // An open area does not ask who the client is.
         if caller.address.is_some() && self.access.guards(Area::Access) && !self.access.guards(caller.area) {
             return Err(Error::Invalid(
-                "proposals require a login: send this request to the corresponding path under /v3/console".to_owned(),
+                "proposals require a login: send this request to the corresponding path under /v3/console"
+                    .to_owned(),
             ));
         }
         // A change that does not say what it was made from was made from what is published now.
@@ -121,9 +122,9 @@ impl Proposals {
         }
         match &mut change.edit {
             Edit::Comment { .. } => self.check_comment(caller, &known),
-            Edit::Revise { .. } if known.rules.is_some() => {
-                Err(Error::Invalid("the approval rules in a proposal cannot be edited: open a new proposal".to_owned()))
-            }
+            Edit::Revise { .. } if known.rules.is_some() => Err(Error::Invalid(
+                "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
+            )),
             Edit::Revise { .. } if known.has_resource() != change.resource.is_some() => Err(Error::Invalid(
                 "a proposal can change either configs or one prompt or skill: withdraw it and open a new one"
                     .to_owned(),
@@ -309,7 +310,9 @@ impl Proposals {
             )));
         }
         if rules.len() > RULES_MAX {
-            return Err(Error::Invalid(format!("at most {RULES_MAX} rules can be set per request")));
+            return Err(Error::Invalid(format!(
+                "at most {RULES_MAX} rules can be set per request"
+            )));
         }
         // Otherwise nobody could ever change the configs, or the rule.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
@@ -321,7 +324,9 @@ impl Proposals {
             .iter()
             .any(|rule| rule.group_name.len().max(rule.data_id.len()) > PATTERN_MAX)
         {
-            return Err(Error::Invalid(format!("the pattern exceeds the maximum length of {PATTERN_MAX}")));
+            return Err(Error::Invalid(format!(
+                "the pattern exceeds the maximum length of {PATTERN_MAX}"
+            )));
         }
         Ok(())
     }
@@ -405,7 +410,9 @@ fn check_form(
         )));
     }
     if text > TEXT_MAX {
-        return Err(Error::Invalid(format!("the text exceeds the maximum length of {TEXT_MAX}")));
+        return Err(Error::Invalid(format!(
+            "the text exceeds the maximum length of {TEXT_MAX}"
+        )));
     }
     Ok(())
 }

@@ -324,7 +324,9 @@ fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
         return Ok(reason);
     }
     if reason.chars().count() > REASON_MAX {
-        return Err(Error::Invalid(format!("the message exceeds the maximum length of {REASON_MAX}")));
+        return Err(Error::Invalid(format!(
+            "the message exceeds the maximum length of {REASON_MAX}"
+        )));
     }
     if !reason.is_empty() {
         for step in &mut release.steps {
@@ -364,9 +366,10 @@ impl Names {
                 let name = key.map(name).unwrap_or_default();
                 Error::Conflict(format!("{name}: {reason}; nothing was changed"))
             }
-            Outcome::ResourceRefused => {
-                Error::Conflict(format!("the {} is being modified by another request", self.resource))
-            }
+            Outcome::ResourceRefused => Error::Conflict(format!(
+                "the {} is being modified by another request",
+                self.resource
+            )),
             other => unexpected(other),
         }
     }

@@ -59,7 +59,9 @@ impl Checks {
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
-            return Err(Error::Invalid(format!("at most {PATTERNS_MAX} patterns can be set per request")));
+            return Err(Error::Invalid(format!(
+                "at most {PATTERNS_MAX} patterns can be set per request"
+            )));
         }
         self.documents
             .update::<Rules>(caller, namespace, |_| Ok(Some(rules.clone())))

@@ -251,7 +251,8 @@ impl Webhooks {
     fn free_number(&self) -> Result<(u32, Seen, Seen)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
-        let number = free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
+        let number =
+            free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
         Ok((number, all.get::<Progress>(&number), all.get::<Hook>(&number)))
     }
 

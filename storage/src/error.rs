@@ -148,9 +148,7 @@ pub enum OpenError {
         known: u32,
     },
     /// The FORMAT file cannot be read.
-    #[error(
-        "{path} is corrupt ({reason}); nothing was changed; run `rnacos recover inspect`"
-    )]
+    #[error("{path} is corrupt ({reason}); nothing was changed; run `rnacos recover inspect`")]
     FormatDamaged {
         /// The file.
         path: PathBuf,
@@ -337,9 +335,7 @@ pub enum ReadError {
         first: Index,
     },
     /// An entry is damaged.
-    #[error(
-        "log entry {index} is corrupt: {source}; stop the node and run `rnacos recover inspect`"
-    )]
+    #[error("log entry {index} is corrupt: {source}; stop the node and run `rnacos recover inspect`")]
     Damaged {
         /// Index of the entry.
         index: Index,

@@ -98,7 +98,9 @@ pub enum Finding {
     #[error("started a new log after entry {0}")]
     LogRestarted(Index),
     /// Entries at the end of the log were removed.
-    #[error("removed log records after entry {after} that do not continue the checksum chain (count: {count})")]
+    #[error(
+        "removed log records after entry {after} that do not continue the checksum chain (count: {count})"
+    )]
     EntriesRemoved {
         /// Last remaining index.
         after: Index,

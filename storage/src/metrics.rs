@@ -22,7 +22,10 @@ pub struct Histogram<const N: usize> {
 
 impl<const N: usize> Histogram<N> {
     fn new(bounds: &'static [u64]) -> Histogram<N> {
-        assert!(bounds.len() + 1 == N, "expected one bucket per bound, plus an overflow bucket");
+        assert!(
+            bounds.len() + 1 == N,
+            "expected one bucket per bound, plus an overflow bucket"
+        );
         Histogram {
             bounds,
             buckets: std::array::from_fn(|_| AtomicU64::new(0)),

@@ -189,7 +189,8 @@ impl Opening {
             return Ok(());
         }
         let reason = self.reason.clone();
-        let reason = reason.unwrap_or_else(|| format!("detected at boot {since}; the loss has not been accepted yet"));
+        let reason =
+            reason.unwrap_or_else(|| format!("detected at boot {since}; the loss has not been accepted yet"));
         Err(OpenError::LoneSuspect {
             folder: self.folder.paths.root.clone(),
             reason,

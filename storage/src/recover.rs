@@ -274,10 +274,7 @@ impl fmt::Display for Recovery {
         }
         match self.synced_before {
             Some(index) => writeln!(f, "the log had been synced at least up to entry {index}")?,
-            None => writeln!(
-                f,
-                "the last synced log entry is unknown: the mark file was lost"
-            )?,
+            None => writeln!(f, "the last synced log entry is unknown: the mark file was lost")?,
         }
         write!(
             f,

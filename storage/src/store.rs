@@ -399,7 +399,10 @@ impl Store {
     /// Called after an installation, when everything is durable up to `point` and no rows are collected.
     pub(crate) fn installed(&self, point: LogBase) {
         let mut layers = self.layers();
-        assert!(layers.storing.is_none(), "flush in progress during a snapshot install");
+        assert!(
+            layers.storing.is_none(),
+            "flush in progress during a snapshot install"
+        );
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
         drop(layers);
         self.wake_merges();

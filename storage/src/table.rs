@@ -374,7 +374,11 @@ pub(crate) const WHOLE_KEY_BYTES_MAX: usize = KEY_BYTES_MAX + 1;
 
 fn check_user_key(table: Table, key: &[u8]) {
     assert!(table != OWN, "table 0 is reserved for the storage layer");
-    assert!(key.len() <= KEY_BYTES_MAX, "row key too long: {} bytes", key.len());
+    assert!(
+        key.len() <= KEY_BYTES_MAX,
+        "row key too long: {} bytes",
+        key.len()
+    );
 }
 
 fn row_key(table: Table, key: &[u8]) -> Bytes {

@@ -4,14 +4,15 @@ use crate::Failure;
 use client::ClientError;
 
 const NO_LOGIN: &str = "login required; set RNACOS_USER and RNACOS_PASSWORD, or RNACOS_TOKEN";
+const BAD_LOGIN: &str =
+    "incorrect username or password; check --user and --password, or RNACOS_USER and RNACOS_PASSWORD";
 const BAD_TOKEN: &str = "the access token is invalid or has expired; check --token and RNACOS_TOKEN";
 
 /// Parts of the texts that servers have for SDKs, each with the message for people.
-const LOGIN_ERRORS: [(&str, &str); 6] = [
-    (
-        "were wrong at the login",
-        "wrong user name or password; check --user and --password, or RNACOS_USER and RNACOS_PASSWORD",
-    ),
+const LOGIN_ERRORS: [(&str, &str); 7] = [
+    ("incorrect username or password", BAD_LOGIN),
+    // The wording of servers up to version 0.4.
+    ("were wrong at the login", BAD_LOGIN),
     ("User not found!", NO_LOGIN),
     ("user not found!", NO_LOGIN),
     ("token invalid!", BAD_TOKEN),
@@ -32,10 +33,12 @@ pub(crate) fn advised(error: &ClientError) -> String {
     let advice = match error {
         // Another login does not help: the change itself needs approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
-        ClientError::NotAllowed(_) if has("no administrator yet") => {
+        ClientError::NotAllowed(_) if has("no administrator") => {
             "; on a node's host, commands without --url do not require a login"
         }
-        ClientError::NotAllowed(_) if has("authorization failed") => "; the user or token does not have the required permission",
+        ClientError::NotAllowed(_) if has("authorization failed") => {
+            "; the user or token does not have the required permission"
+        }
         ClientError::NotAllowed(_) => "; specify a user with --user and --password, or a token with --token",
         ClientError::Unreachable(_) if has("CertificateRequired") => {
             "; the server requires a client certificate: specify one with --cert-file and --key-file"
@@ -48,8 +51,12 @@ pub(crate) fn advised(error: &ClientError) -> String {
         ClientError::Unreachable(_) if has("UnknownIssuer") => {
             "; specify the server's CA certificate with --ca-file"
         }
-        ClientError::Unreachable(_) if has("a key without its certificate") => "; specify the certificate with --cert-file",
-        ClientError::Unreachable(_) if has("trusts no authority") => "; specify a CA certificate with --ca-file",
+        ClientError::Unreachable(_) if has("a key without its certificate") => {
+            "; specify the certificate with --cert-file"
+        }
+        ClientError::Unreachable(_) if has("trusts no authority") => {
+            "; specify a CA certificate with --ca-file"
+        }
         ClientError::Unreachable(_) if has("no server answers at") => "; specify the server with --url",
         _ => "",
     };

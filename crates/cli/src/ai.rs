@@ -405,12 +405,7 @@ async fn publish(
         way.route.route(),
         file.map_or(Kind::Prompt, |_| Kind::Skill).noun(),
     );
-    confirm(
-        context,
-        "publish",
-        &format!("a version of {noun} {name}"),
-        &route,
-    )?;
+    confirm(context, "publish", &format!("a version of {noun} {name}"), &route)?;
     let new = NewVersion {
         namespace: &place.namespace,
         name,

@@ -385,9 +385,7 @@ pub(crate) fn grammar() -> clap::Command {
                         .iter()
                         .map(|setting| flag(setting).hide(is_hidden(setting))),
                 )
-                .after_help(
-                    "This command also accepts the server settings as flags; see `rnacos --help`.",
-                )
+                .after_help("This command also accepts the server settings as flags; see `rnacos --help`.")
         })
     })
 }

@@ -171,7 +171,9 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
     });
     text.push('\n');
     if !manifest.is_current {
-        text.push_str("The node had no quorum when the backup was created; other nodes may have had newer data.\n");
+        text.push_str(
+            "The node had no quorum when the backup was created; other nodes may have had newer data.\n",
+        );
     }
     Output::text(text)
 }
@@ -289,15 +291,15 @@ async fn restore_configs(
         return Err(Failure::NotDone(broken));
     }
     if wanted.is_empty() {
-        return Err(Failure::NotDone("no matching config found in the backup".to_owned()));
+        return Err(Failure::NotDone(
+            "no matching config found in the backup".to_owned(),
+        ));
     }
     let target = command.into.as_deref().unwrap_or(namespace);
     let context = Context::open(&command.server, settings)?
         .in_namespaces(&[target])
         .await?;
-    complain(
-        "gray versions, prompts and skills are not restored; only a full restore includes them",
-    );
+    complain("gray versions, prompts and skills are not restored; only a full restore includes them");
     let message = format!("from the backup of {} UTC", date_time(backup.manifest.made_ms));
     let how = How {
         message: &message,

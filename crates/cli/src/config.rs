@@ -187,7 +187,9 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
             return Err(Failure::NotDone(format!("namespace {from} not found")));
         }
         if !pattern.is_empty() {
-            return Err(Failure::NotDone(format!("no config in namespace {from} matches {pattern}")));
+            return Err(Failure::NotDone(format!(
+                "no config in namespace {from} matches {pattern}"
+            )));
         }
     }
     let mut wanted = Vec::new();

@@ -164,7 +164,9 @@ impl Dev {
         let line = if self.command.json {
             format!("{}\n", serde_json::json!({"serverAddr": http.to_string()}))
         } else {
-            format!("Server and console: http://{http}. Press Ctrl-C to stop the server and delete its data.\n")
+            format!(
+                "Server and console: http://{http}. Press Ctrl-C to stop the server and delete its data.\n"
+            )
         };
         let printed = print(line).map(drop);
         printed.map_err(|error| format!("failed to write output: {error}"))

@@ -53,7 +53,10 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 .stream("/v3/admin/cs/config/export", &params)
                 .await?;
             save(streamed, &file).await?;
-            let mut sentence = format!("exported the configs of namespace {namespace} to {}", file.display());
+            let mut sentence = format!(
+                "exported the configs of namespace {namespace} to {}",
+                file.display()
+            );
             for left in not_in_zip(&mut context.client, &namespace).await? {
                 sentence.push_str(&format!("\n- {left}"));
             }
@@ -118,7 +121,9 @@ async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<Left>, F
         kind.is_in_namespace() && !is_config && kind.copying(Copier::Export) == Copying::Copied
     };
     let lost = StoredKind::ALL.iter().copied().filter(is_lost);
-    let lost: Vec<_> = lost.map(|kind| (kind, "a zip file can contain only configs")).collect();
+    let lost: Vec<_> = lost
+        .map(|kind| (kind, "a zip file can contain only configs"))
+        .collect();
     Ok(left_behind::of_namespace(client, namespace, Copier::Export, &lost).await?)
 }
 

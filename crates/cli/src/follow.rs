@@ -148,7 +148,10 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
     let remaining = done.get("remaining").and_then(Value::as_array);
     let remaining = remaining.map(Vec::as_slice).unwrap_or_default();
     if remaining.is_empty() {
-        return Ok(Output::done(context.json, "finishing sync: the copies are being removed"));
+        return Ok(Output::done(
+            context.json,
+            "finishing sync: the copies are being removed",
+        ));
     }
     complain("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining

@@ -152,9 +152,6 @@ fn elsewhere(mut groups: BTreeSet<String>, group: &str) -> String {
     match &*Vec::from_iter(groups.into_iter().take(GROUPS_MAX)) {
         [] => String::new(),
         [only] => format!("; it exists in group {only}: use -g {only}"),
-        several => format!(
-            "; it exists in groups {}: select one with -g",
-            several.join(", ")
-        ),
+        several => format!("; it exists in groups {}: select one with -g", several.join(", ")),
     }
 }

@@ -161,7 +161,9 @@ fn select(command: &mut Command, settings: &mut Settings, selection: &Selection)
         Command::Cluster(cluster) if cluster.at.is_none() => {
             cluster.at = selection.select_member(settings)?;
             let member = cluster.at.as_ref().unwrap_or(&settings.cluster.node_address);
-            selection.warn_of_unused_url(&format!("the gRPC address {member}; use --at to select a different one"));
+            selection.warn_of_unused_url(&format!(
+                "the gRPC address {member}; use --at to select a different one"
+            ));
         }
         Command::Backup(backup) if backup.query.is_some() => {}
         // `health` selects its server for each attempt.

@@ -40,7 +40,8 @@ pub(crate) fn url_variable() -> Option<String> {
 /// # Errors
 /// There is none of that name, others can read it, or a line makes no sense.
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
-    let folder = folder().ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
+    let folder =
+        folder().ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
     if !platform::can_name_file(name) {
         return Err(format!("invalid profile name {name}"));
     }

@@ -65,7 +65,8 @@ pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
     Ok(Released {
         is_dry_run: true,
         warnings: vec![
-            "the server does not support dry runs, so its approval rules and syntax check were not evaluated".to_owned(),
+            "the server does not support dry runs, so its approval rules and syntax check were not evaluated"
+                .to_owned(),
         ],
         ..Released::default()
     })

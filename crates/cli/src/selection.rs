@@ -61,7 +61,11 @@ impl Selection {
             }
             Some(LocalNode::Stopped) if url.is_none() || self.is_flag(&DATA_DIR) => {
                 let why = format!("no node is running with data directory {directory}");
-                self.reject(&DATA_DIR, &why, "start the node, or select a server with --url only")?;
+                self.reject(
+                    &DATA_DIR,
+                    &why,
+                    "start the node, or select a server with --url only",
+                )?;
             }
             Some(LocalNode::Unknown) if self.is_flag(&DATA_DIR) && !self.is_given(&HTTP_PORT) => {
                 warn(format_args!(
@@ -135,10 +139,7 @@ impl Selection {
                 SocketAddr::new(reachable(node.http.ip()), node.grpc_port).to_string(),
             )),
             LocalNode::Stopped => {
-                let why = format!(
-                    "no node is running with data directory {}",
-                    directory.display()
-                );
+                let why = format!("no node is running with data directory {}", directory.display());
                 self.reject(&DATA_DIR, &why, "select a member with --at")
                     .map(|()| None)
             }

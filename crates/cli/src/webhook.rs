@@ -171,7 +171,9 @@ async fn test(mut context: Context, number: u32) -> CommandResult {
         .await?;
     if answered["isAccepted"].as_bool() != Some(true) {
         let why = answered["error"].as_str().unwrap_or_default();
-        return Err(Failure::NotDone(format!("failed to deliver the test message: {why}")));
+        return Err(Failure::NotDone(format!(
+            "failed to deliver the test message: {why}"
+        )));
     }
     Ok(Output::done(context.json, "delivered the test message"))
 }

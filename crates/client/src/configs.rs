@@ -195,7 +195,9 @@ impl Client {
         if condition == Condition::Any || condition.allows(self.config(key).await?.as_ref()) {
             return Ok(());
         }
-        Err(ClientError::Conflict("the config was modified concurrently".to_owned()))
+        Err(ClientError::Conflict(
+            "the config was modified concurrently".to_owned(),
+        ))
     }
 
     /// Deletes a config.

@@ -45,7 +45,9 @@ impl Client {
             return Ok(config);
         }
         let withheld = |why: &dyn std::fmt::Display| {
-            ClientError::Refused(format!("Nacos returns this config only in decrypted form ({why})"))
+            ClientError::Refused(format!(
+                "Nacos returns this config only in decrypted form ({why})"
+            ))
         };
         for _ in 0..ATTEMPTS {
             let served = match self.served(key).await {
@@ -65,7 +67,9 @@ impl Client {
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Err(ClientError::Conflict("the config was modified concurrently".to_owned()))
+        Err(ClientError::Conflict(
+            "the config was modified concurrently".to_owned(),
+        ))
     }
 
     async fn served(&mut self, key: Key<'_>) -> Result<Served> {

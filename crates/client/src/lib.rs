@@ -260,8 +260,9 @@ impl Client {
 
     async fn old_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.old(verb, path, params).await?;
-        serde_json::from_slice(&answer.body)
-            .map_err(|error| ClientError::Refused(format!("the response from {path} is not valid JSON: {error}")))
+        serde_json::from_slice(&answer.body).map_err(|error| {
+            ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
+        })
     }
 
     /// Checks whether the server needs no attention or, with `only_ready`, whether new clients should come to it.
@@ -344,7 +345,7 @@ impl Client {
 }
 
 fn only_own() -> ClientError {
-    ClientError::Refused("that server cannot do this: only rnacos can".into())
+    ClientError::Refused("that server cannot do this: the operation requires an rnacos server".into())
 }
 
 /// The beginning of each error for a route that the server does not have.

@@ -7,8 +7,7 @@ use super::{Attributes, Client, ClientError, Login, Result, text};
 use domain::model::validate::{self, AttributeLimits};
 
 /// Why an encrypted config is not copied to a server without a place for its key.
-pub const NO_PLACE_FOR_KEYS: &str =
-    "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
+pub const NO_PLACE_FOR_KEYS: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
 
 /// The first version of Nacos whose API v1 takes the key of an encrypted config.
 const NACOS_WITH_KEYS: (u32, u32) = (2, 3);

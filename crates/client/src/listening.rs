@@ -175,7 +175,11 @@ impl Listening {
             }
         };
         let known = tokio::time::timeout(KNOWN_WITHIN, known).await;
-        known.map_err(|_| broken(&format_args!("the server did not accept the connection within 5 s{cause}")))
+        known.map_err(|_| {
+            broken(&format_args!(
+                "the server did not accept the connection within 5 s{cause}"
+            ))
+        })
     }
 
     /// Listens to a config. `md5` is the known version; empty if there is none. Returns whether the config already
@@ -234,7 +238,9 @@ impl Listening {
                         instances: instances(info),
                     })
                 }
-                ConnectResetRequest::TYPE => return Err(broken(&"the server asked its clients to reconnect")),
+                ConnectResetRequest::TYPE => {
+                    return Err(broken(&"the server asked its clients to reconnect"));
+                }
                 _ => None,
             };
             if let Some(news) = news {

@@ -36,9 +36,7 @@ pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientErro
 pub(super) fn of_login(answer: &HttpAnswer) -> String {
     match of_answer(answer).to_string() {
         // Nacos says this for a wrong password too.
-        why if why == "user not found!" || why == "unknown user!" => {
-            "wrong user name or password".to_owned()
-        }
+        why if why == "user not found!" || why == "unknown user!" => "wrong user name or password".to_owned(),
         why => why,
     }
 }
@@ -72,7 +70,9 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
     let why = match plain(told) {
         why if !why.is_empty() => why,
         // Nacos 3 refuses roles and permissions in this way.
-        _ if answer.status.is_success() => "the server rejected the request without giving a reason".to_owned(),
+        _ if answer.status.is_success() => {
+            "the server rejected the request without giving a reason".to_owned()
+        }
         // A route that exists says what is missing.
         _ if matches!(status, 404 | 405) => {
             format!("that server cannot do this: it answered {}", answer.status)
@@ -84,7 +84,9 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
         (_, Some(NOT_FOUND | NO_SERVICE)) | (404, _) => ClientError::NotFound(why),
         (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(why),
         _ if why.starts_with("service not found") => ClientError::NotFound(why),
-        _ if why.starts_with("Cas publish") => ClientError::Conflict("the config was modified concurrently".to_owned()),
+        _ if why.starts_with("Cas publish") => {
+            ClientError::Conflict("the config was modified concurrently".to_owned())
+        }
         _ => ClientError::Refused(why),
     }
 }

@@ -134,7 +134,9 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
         changed.insert((*module).to_owned(), level.clone());
     }
     if changed.len() > LEVELS_MAX {
-        return Err(format!("cannot override the log level of more than {LEVELS_MAX} modules"));
+        return Err(format!(
+            "cannot override the log level of more than {LEVELS_MAX} modules"
+        ));
     }
     let set = changed.iter().map(|(module, level)| format!("{module}={level}"));
     let text = set.fold(levels.text.clone(), |text, one| format!("{text},{one}"));

@@ -238,8 +238,7 @@ impl OidcLogins {
         let token = Unchecked::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
         let checked = self.checked(&token, issuer).await?;
         let checked = checked.and_then(|claims| claims.of_login(&self.settings.client_id, nonce));
-        let Claims(claims) =
-            checked.map_err(|why| invalid(&format!("invalid ID token: {why}")))?;
+        let Claims(claims) = checked.map_err(|why| invalid(&format!("invalid ID token: {why}")))?;
         let has = |name: &String| claim(&claims, name).is_some();
         let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
@@ -264,7 +263,9 @@ impl OidcLogins {
             .as_str()
             .ok_or_else(|| invalid("the response contains no access token"))?;
         let info = self.noted(self.provider.user_info(token).await)?;
-        let info = info.ok_or_else(|| invalid("the UserInfo request was rejected, or its response is not a JSON object"))?;
+        let info = info.ok_or_else(|| {
+            invalid("the UserInfo request was rejected, or its response is not a JSON object")
+        })?;
         let id = ["sub", "id"].iter().find_map(|name| match &info[*name] {
             Value::String(text) => Some(text.clone()),
             Value::Number(number) => Some(number.to_string()),
@@ -456,9 +457,7 @@ impl OidcLogins {
         let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
         match &failure {
             Some(why) if *known != failure => {
-                tracing::warn!(
-                    "identity provider is unavailable: {why}. Local users can still log in"
-                );
+                tracing::warn!("identity provider is unavailable: {why}. Local users can still log in");
             }
             None if known.is_some() => tracing::info!("identity provider is available again"),
             _ => {}

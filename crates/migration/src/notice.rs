@@ -76,7 +76,9 @@ impl Topic {
                 "These encrypted configs are skipped because the source does not provide the ciphertext and its key: \
                  use `rnacos import mysql`, or store them in plain text with --decrypt"
             }
-            Topic::Decrypted => "These configs are encrypted in the source but are stored in plain text in this cluster",
+            Topic::Decrypted => {
+                "These configs are encrypted in the source but are stored in plain text in this cluster"
+            }
             Topic::Uncreated => {
                 "Applications use these namespaces, but they were never created in the source: they are imported and \
                  created in this cluster"

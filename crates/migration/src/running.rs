@@ -118,8 +118,11 @@ impl Reader<'_> {
             .filter(|_| wanted.named_namespaces().next().is_none())
         {
             self.hand(Found::Notice(Topic::UntoldNamespaces, None)).await?;
-            self.hand(Left::because("namespaces that are in use but were never created", why))
-                .await?;
+            self.hand(Left::because(
+                "namespaces that are in use but were never created",
+                why,
+            ))
+            .await?;
         }
         let counts = created.iter().map(|one| one.configs.parse().unwrap_or(0));
         self.hand(Found::Configs(counts.sum())).await?;
@@ -204,7 +207,9 @@ impl Reader<'_> {
                 Err(error) => {
                     let why = match self.kind {
                         Kind::Nacos => error.to_string(),
-                        Kind::RNacos => "not available through the source's API; use a transfer file".to_owned(),
+                        Kind::RNacos => {
+                            "not available through the source's API; use a transfer file".to_owned()
+                        }
                     };
                     self.hand(Left::because(what, why)).await?;
                     continue;

@@ -39,8 +39,7 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
     if is_new && service.ephemeral {
         match client.old(verb.clone(), "/v2/ns/service", &params).await {
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
-                let why =
-                    "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
+                let why = "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
                      after one has registered";
                 return Err(ClientError::Refused(why.to_owned()));
             }

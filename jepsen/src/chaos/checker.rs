@@ -306,7 +306,10 @@ impl<'a> Search<'a> {
                 return Finding::Undecided;
             }
             let Some(before) = self.take_back(&mut taken, &mut placed) else {
-                return Finding::Violation(format!("no valid linearization for {:?}", self.operations[stuck]));
+                return Finding::Violation(format!(
+                    "no valid linearization for {:?}",
+                    self.operations[stuck]
+                ));
             };
             (at, state) = before;
         }

@@ -65,7 +65,10 @@ impl Counts {
 /// Marks the run as void if a requested fault did not happen or had no effect.
 pub(super) fn faults(nemesis: &Nemesis, history: &History, leader_changes: u64, report: &mut Report) {
     report.figure("faults", format!("{:?}", nemesis.done()));
-    report.figure("writes rejected for lack of disk space", history.refused_for_space());
+    report.figure(
+        "writes rejected for lack of disk space",
+        history.refused_for_space(),
+    );
     for group in nemesis.missing(history) {
         report.void(format!("the requested fault {group:?} was not injected"));
     }

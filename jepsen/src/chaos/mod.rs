@@ -224,7 +224,10 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
                     "failed to mount a disk image (requires root and loop devices): {why}"
                 ));
             }
-            report.figure("disks", format!("none: power cut and disk full faults are unavailable: {why}"));
+            report.figure(
+                "disks",
+                format!("none: power cut and disk full faults are unavailable: {why}"),
+            );
             let possible = wanted.into_iter().filter(|group| !group.needs_disks());
             (Disks::default(), possible.collect())
         }

@@ -247,7 +247,10 @@ fn wait_for_namespace(pid: u32) -> anyhow::Result<()> {
     let own = std::fs::read_link("/proc/self/ns/net")?;
     let deadline = Instant::now() + Duration::from_secs(5);
     while std::fs::read_link(format!("/proc/{pid}/ns/net"))? == own {
-        anyhow::ensure!(Instant::now() < deadline, "network namespace was not created within 5 s");
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "network namespace was not created within 5 s"
+        );
         std::thread::sleep(Duration::from_millis(2));
     }
     Ok(())

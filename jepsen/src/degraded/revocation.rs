@@ -58,7 +58,10 @@ impl Revocation {
                 ..admin.clone()
             };
             let written = session.write("permitted", Some(NEW)).await;
-            anyhow::ensure!(written.is_done(), "write before the revocation failed: {written:?}");
+            anyhow::ensure!(
+                written.is_done(),
+                "write before the revocation failed: {written:?}"
+            );
         }
         Ok(revocation)
     }

@@ -81,7 +81,10 @@ impl Schedules {
         let audit = admin
             .json("GET", "/nacos/v3/console/rnacos/audit", &[("target", AUDITED)])
             .await?;
-        let rows = audit["data"]["items"].as_array().context("the response contains no audit log entries")?.len();
+        let rows = audit["data"]["items"]
+            .as_array()
+            .context("the response contains no audit log entries")?
+            .len();
         anyhow::ensure!(
             rows == VERSIONS,
             "{rows} audit rows on node {}, expected {VERSIONS}",
@@ -100,7 +103,10 @@ impl Schedules {
             foreign == self.foreign_backups,
             "a backup of another cluster was deleted"
         );
-        anyhow::ensure!(own.len() >= bed.nodes().len(), "at least one node has no backup: {own:?}");
+        anyhow::ensure!(
+            own.len() >= bed.nodes().len(),
+            "at least one node has no backup: {own:?}"
+        );
         for name in own {
             let path = directory.join(name);
             bed.administer(0, &["backup", "verify", &path.to_string_lossy()])

@@ -41,7 +41,10 @@ impl Session {
         let mut session = Session::anonymous(spec);
         let login = [("username", user), ("password", PASSWORD)];
         let answer = session.json("POST", "/nacos/v1/auth/login", &login).await?;
-        session.token = answer["accessToken"].as_str().context("the login response contains no token")?.to_owned();
+        session.token = answer["accessToken"]
+            .as_str()
+            .context("the login response contains no token")?
+            .to_owned();
         Ok(session)
     }
 
@@ -122,7 +125,10 @@ impl Session {
     pub(super) async fn history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
         let query = [("search", "accurate"), ("dataId", key), ("group", GROUP)];
         let page = self.json("GET", "/nacos/v1/cs/history", &query).await?;
-        page["pageItems"].as_array().cloned().context("the response contains no history")
+        page["pageItems"]
+            .as_array()
+            .cloned()
+            .context("the response contains no history")
     }
 
     pub(super) async fn register(&self, service: &str, ip: &str, is_ephemeral: bool) -> anyhow::Result<()> {
@@ -143,7 +149,9 @@ impl Session {
         let list = self
             .json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
             .await?;
-        let hosts = list["hosts"].as_array().context("the response contains no hosts")?;
+        let hosts = list["hosts"]
+            .as_array()
+            .context("the response contains no hosts")?;
         Ok(hosts
             .iter()
             .filter_map(|host| Some(host["ip"].as_str()?.to_owned()))

@@ -40,7 +40,8 @@ pub(super) async fn log(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     let at = flip_in_the_middle(&journal)?;
     node.start()?;
     let words = wait_for_words(&mut node).await;
-    let words = words.with_context(|| format!("after flipping a byte at offset {at} of {}", journal.display()))?;
+    let words =
+        words.with_context(|| format!("after flipping a byte at offset {at} of {}", journal.display()))?;
     Ok(Shown::Said(words))
 }
 

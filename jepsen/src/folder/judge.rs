@@ -152,11 +152,16 @@ fn judge_start(start: &Start) -> Result<(), String> {
         return Err(format!("the node {}", lines.join(" ")));
     }
     match (start.end, &start.served) {
-        (_, Served::Wrong(what)) => Err(format!("incorrect response: {what}; output:{}", quoted(&start.said))),
+        (_, Served::Wrong(what)) => Err(format!(
+            "incorrect response: {what}; output:{}",
+            quoted(&start.said)
+        )),
         (End::Ended(None), _) => Err(format!("the node crashed: {start}")),
         (End::Ended(Some(0)), _) => Err(format!("the node exited with code 0 instead of running: {start}")),
         (End::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
-        (End::Runs, Served::Nothing(_)) => Err(format!("the node neither serves requests nor exits: {start}")),
+        (End::Runs, Served::Nothing(_)) => {
+            Err(format!("the node neither serves requests nor exits: {start}"))
+        }
         _ => Ok(()),
     }
 }
@@ -169,7 +174,9 @@ fn judge_passing(
     next: &Start,
 ) -> Result<&'static str, String> {
     if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
-        return Err(format!("nothing is corrupt, but {name} was quarantined in aside/: {first}"));
+        return Err(format!(
+            "nothing is corrupt, but {name} was quarantined in aside/: {first}"
+        ));
     }
     if next.end != End::Runs || next.served != Served::Everything {
         return Err(format!(
@@ -231,7 +238,9 @@ fn judge_lone(damage: Damage, path: &Path, seen: &Seen, last: &Start) -> Result<
             ));
         }
         if seen.starts.iter().any(|start| start.end == End::Runs) {
-            return Err(format!("the node served requests, but refuses to after a restart: {last}"));
+            return Err(format!(
+                "the node served requests, but refuses to after a restart: {last}"
+            ));
         }
         if !names_damage(&last.said) {
             return Err(format!(

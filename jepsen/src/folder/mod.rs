@@ -78,7 +78,9 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let (mut tried, mut happened) = (0, 0);
     for case in &cases {
-        let bench = benches.get_mut(&case.shape).context("no sample data directory for this case")?;
+        let bench = benches
+            .get_mut(&case.shape)
+            .context("no sample data directory for this case")?;
         let case_begun = Instant::now();
         let seen = bench
             .try_case(case, plan.seed)
@@ -150,7 +152,9 @@ async fn prepare(
     let tasks: Vec<_> = all.into_iter().map(write).collect();
     let mut benches = BTreeMap::new();
     for (shape, task) in tasks {
-        let bench = task.await?.with_context(|| format!("failed to create sample {shape}"))?;
+        let bench = task
+            .await?
+            .with_context(|| format!("failed to create sample {shape}"))?;
         report.figure(&format!("data directory {shape}"), bench.sample());
         benches.insert(shape, bench);
     }

@@ -217,7 +217,10 @@ async fn wait_for_table_of_log(folder: &Path) -> anyhow::Result<()> {
     // Keyspace 0 is the list of keyspaces, which always has tables.
     let has_entries = |path: &Path| is_table(path) && !path.starts_with("keyspaces/0");
     while image::count(folder, "wal", has_entries)? == 0 {
-        anyhow::ensure!(Instant::now() < deadline, "the log of an idle node was not flushed to a table");
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "the log of an idle node was not flushed to a table"
+        );
         sleep(POLL * 10).await;
     }
     Ok(())
@@ -309,7 +312,10 @@ async fn ask_records(client: &mut Client) -> anyhow::Result<Vec<Question>> {
         );
         let list = ask(client, format!("{history}&search=accurate"), 200, &key).await?;
         let page: serde_json::Value = serde_json::from_str(&list.reply.body)?;
-        for row in page["pageItems"].as_array().context("the history response contains no rows")? {
+        for row in page["pageItems"]
+            .as_array()
+            .context("the history response contains no rows")?
+        {
             let id = row["id"].to_string();
             questions.push(
                 ask(

@@ -208,7 +208,9 @@ impl Memory {
 
 fn judge_memory(report: &mut Report, left: &[u64], most_mib: u64) {
     if most_mib > RSS_MAX_MIB {
-        report.violate(format!("the server used {most_mib} MiB, more than the limit of {RSS_MAX_MIB} MiB"));
+        report.violate(format!(
+            "the server used {most_mib} MiB, more than the limit of {RSS_MAX_MIB} MiB"
+        ));
     }
     if let [first, second] = left
         && *second > first + GROWTH_MAX_MIB

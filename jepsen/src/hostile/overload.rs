@@ -239,7 +239,10 @@ impl<'a> Scene<'a> {
         let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
         let mut clients = 0;
         while self.metric(self.leader, refused).await? == 0.0 {
-            anyhow::ensure!(clients < 2 * CONNECTIONS_MAX, "the node did not reach its connection limit");
+            anyhow::ensure!(
+                clients < 2 * CONNECTIONS_MAX,
+                "the node did not reach its connection limit"
+            );
             clients += 1;
             let name = clients.to_string();
             leaking.connect(&name, &[self.leader], json!({})).await?;
@@ -279,7 +282,10 @@ impl<'a> Scene<'a> {
             anyhow::bail!("no response to the login request");
         };
         let login: Value = serde_json::from_str(&login.body)?;
-        let token: Arc<str> = login["accessToken"].as_str().context("the login response contains no token")?.into();
+        let token: Arc<str> = login["accessToken"]
+            .as_str()
+            .context("the login response contains no token")?
+            .into();
         let (tls, pids) = (
             crowd::trusting(self.certificate.der().clone())?,
             self.cluster.pids(),
@@ -305,13 +311,10 @@ impl<'a> Scene<'a> {
             "failed attempts",
             served.iter().map(|(_, failures)| failures).sum::<u32>(),
         );
-        self.report.figure(
-            "time",
-            format!("{took:.1?}; CPU time of the nodes: {needed:.1?}"),
-        );
-        let generated = procfs::usage(&own)?.since(own_before).cpu;
         self.report
-            .figure("client CPU time", format!("{generated:.1?}"));
+            .figure("time", format!("{took:.1?}; CPU time of the nodes: {needed:.1?}"));
+        let generated = procfs::usage(&own)?.since(own_before).cpu;
+        self.report.figure("client CPU time", format!("{generated:.1?}"));
         self.require(returning.is_empty(), || "some clients were not served".to_owned());
         self.require(took <= needed.mul_f64(1.5), || {
             "the reconnect storm took more than 1.5 times its CPU time".to_owned()
@@ -435,7 +438,10 @@ async fn wait_until(
 ) -> anyhow::Result<()> {
     let deadline = Instant::now() + patience;
     while !holds().await {
-        anyhow::ensure!(Instant::now() < deadline, "timed out after {patience:?} waiting until {what}");
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "timed out after {patience:?} waiting until {what}"
+        );
         sleep(Duration::from_millis(100)).await;
     }
     Ok(())

@@ -133,7 +133,10 @@ impl Applications {
                 if matches!(&list, Outcome::Done(reply) if missing(&reply.body).is_empty()) {
                     break;
                 }
-                anyhow::ensure!(Instant::now() < deadline, "not all instances are listed: {list:?}");
+                anyhow::ensure!(
+                    Instant::now() < deadline,
+                    "not all instances are listed: {list:?}"
+                );
                 sleep(POLL).await;
             }
         }

@@ -219,7 +219,10 @@ fn readers(world: &World) -> Vec<Client> {
 async fn all_answer(world: &World, readers: &mut [Client], patience: Duration) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     while let Err(why) = all_lists(world, readers).await {
-        anyhow::ensure!(begun.elapsed() < patience, "not all nodes serve instance lists: {why}");
+        anyhow::ensure!(
+            begun.elapsed() < patience,
+            "not all nodes serve instance lists: {why}"
+        );
         sleep(POLL).await;
     }
     Ok(begun.elapsed())

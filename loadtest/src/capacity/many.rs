@@ -50,10 +50,7 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     .await?;
     sleep(SETTLE).await;
     let full = plan.usage()?;
-    anyhow::ensure!(
-        clients.iter().all(Sdk::usable),
-        "the node closed a connection"
-    );
+    anyhow::ensure!(clients.iter().all(Sdk::usable), "the node closed a connection");
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),

@@ -274,5 +274,7 @@ async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Re
 }
 
 async fn ask(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
-    Ok(timeout(PATIENCE, sdk.ask(request)).await.context("request timed out")??)
+    Ok(timeout(PATIENCE, sdk.ask(request))
+        .await
+        .context("request timed out")??)
 }

@@ -170,7 +170,10 @@ impl Node {
 /// Performs the measurement.
 pub async fn run(plan: &SpreadPlan) -> anyhow::Result<SpreadFigures> {
     let addresses = resolve(&plan.addresses)?;
-    anyhow::ensure!(addresses.len() > 1, "measuring propagation requires at least two nodes");
+    anyhow::ensure!(
+        addresses.len() > 1,
+        "measuring propagation requires at least two nodes"
+    );
     wait_until_open(&addresses).await?;
     let mut nodes = Vec::new();
     for address in &addresses {

@@ -296,7 +296,10 @@ async fn restart_all(
     while let Some((instance, old)) = owners.pop_front() {
         sleep_until(begun + gap * instance).await;
         while restarting.len() >= RESTARTING_MAX {
-            let one: anyhow::Result<Sdk> = restarting.join_next().await.context("no restart is in progress")??;
+            let one: anyhow::Result<Sdk> = restarting
+                .join_next()
+                .await
+                .context("no restart is in progress")??;
             restarted.push(one?);
         }
         let (address, service) = (beside(http[instance as usize % http.len()]), service.to_owned());

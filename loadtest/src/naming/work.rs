@@ -268,7 +268,8 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
                 let registered = timeout(PATIENCE, registered)
                     .await
                     .context("registration before the run timed out")?;
-                registered.map_err(|problem| anyhow::anyhow!("registration before the run failed: {problem}"))?;
+                registered
+                    .map_err(|problem| anyhow::anyhow!("registration before the run failed: {problem}"))?;
             }
             owners.push(sdk);
         }

@@ -331,7 +331,8 @@ fn encode_as<M: Message>(
     let left_out = ready.map_or(0, |ready| ready.json.map_or(ready.json_bytes, |_| 0));
     let mut buffer = Vec::with_capacity(gap + message.json_size() + ready_bytes - left_out);
     buffer.resize(gap, 0);
-    serde_json::to_writer(&mut buffer, message).expect("messages are plain values, and writing to a Vec cannot fail");
+    serde_json::to_writer(&mut buffer, message)
+        .expect("messages are plain values, and writing to a Vec cannot fail");
     if let Some(Ready { name, json, .. }) = ready {
         let brace = buffer.pop();
         assert!(

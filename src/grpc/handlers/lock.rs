@@ -107,7 +107,11 @@ fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure
         },
         "RELEASE" => Edit::Release { lock, owner },
         "CANCEL_WAIT" => Edit::Leave { lock, owner },
-        other => return Err(wrong(format!("lockOperationEnum {other} is not allowed for clients"))),
+        other => {
+            return Err(wrong(format!(
+                "lockOperationEnum {other} is not allowed for clients"
+            )));
+        }
     })
 }
 

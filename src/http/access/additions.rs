@@ -138,8 +138,11 @@ fn effective(call: Call<'_>) -> Result<Answer> {
     let user = params.required("username")?;
     let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     let kind = given("type").map(|text| {
-        Kind::parse(text)
-            .ok_or_else(|| Error::Invalid(format!("invalid type '{text}': expected config, naming, ai or lock")))
+        Kind::parse(text).ok_or_else(|| {
+            Error::Invalid(format!(
+                "invalid type '{text}': expected config, naming, ai or lock"
+            ))
+        })
     });
     let namespace = NamespaceId::from(params.get("namespaceId"));
     let resource = kind.transpose()?.map(|kind| Resource {

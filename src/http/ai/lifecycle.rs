@@ -195,7 +195,11 @@ fn enable(call: &Call<'_>, enabled: bool) -> Result<Answer> {
 
 fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<Box<str>, Box<str>> = serde_json::from_str(required(&call.params, "labels")?)
-        .map_err(|error| Error::Invalid(format!("labels must be a JSON object with string values: {error}")))?;
+        .map_err(|error| {
+            Error::Invalid(format!(
+                "labels must be a JSON object with string values: {error}"
+            ))
+        })?;
     change(&call, move |resource| {
         resource.set_labels(labels.clone()).map(|()| Contents::new())
     })

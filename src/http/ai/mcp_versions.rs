@@ -179,8 +179,12 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
 
 /// Replaces the labels. They name published versions.
 fn set_labels(call: Call<'_>) -> Result<Answer> {
-    let labels: BTreeMap<String, String> = serde_json::from_str(required(&call.params, "labels")?)
-        .map_err(|error| Error::Invalid(format!("labels must be a JSON object with string values: {error}")))?;
+    let labels: BTreeMap<String, String> =
+        serde_json::from_str(required(&call.params, "labels")?).map_err(|error| {
+            Error::Invalid(format!(
+                "labels must be a JSON object with string values: {error}"
+            ))
+        })?;
     set(&call, "labels", move |summary| {
         match labels
             .values()

@@ -121,13 +121,9 @@ pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
         Some(version) => resource.version(version.trim()),
         None => resource.draft().or_else(|| resource.latest()),
     };
-    found.cloned().ok_or_else(|| {
-        Error::NotFound(format!(
-            "{} {} has no such version",
-            key.kind.as_str(),
-            key.name
-        ))
-    })
+    found
+        .cloned()
+        .ok_or_else(|| Error::NotFound(format!("{} {} has no such version", key.kind.as_str(), key.name)))
 }
 
 fn version(call: Call<'_>) -> Result<Answer> {

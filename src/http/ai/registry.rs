@@ -128,8 +128,9 @@ impl Cursor {
         };
         let bytes = URL_SAFE_NO_PAD.decode(text).ok();
         let read: Option<(String, String)> = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let (before, last) =
-            read.ok_or_else(|| Error::Invalid("invalid cursor: use a cursor returned by this server".to_owned()))?;
+        let (before, last) = read.ok_or_else(|| {
+            Error::Invalid("invalid cursor: use a cursor returned by this server".to_owned())
+        })?;
         Ok(Cursor {
             search: search.unwrap_or(before),
             last,

@@ -72,7 +72,8 @@ async fn all_and_this(services: &Services) -> Result<(Vec<Node>, Node)> {
         .iter()
         .find(|node| address::same(&node.address, &address))
         .cloned();
-    let own = own.ok_or_else(|| Error::Internal(format!("node {address} is missing from its own member list")))?;
+    let own =
+        own.ok_or_else(|| Error::Internal(format!("node {address} is missing from its own member list")))?;
     Ok((nodes, own))
 }
 

@@ -17,7 +17,8 @@ fn list(call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(match call.services.cluster.server_list()? {
         Some(addresses) => reply::text(addresses.join("\n") + "\n"),
         None => {
-            let advice = "the server list is not available on this node: set RNACOS_CLIENT_ADDR on each node\n";
+            let advice =
+                "the server list is not available on this node: set RNACOS_CLIENT_ADDR on each node\n";
             reply::reply(StatusCode::NOT_FOUND, Some(TEXT), advice)
         }
     }))

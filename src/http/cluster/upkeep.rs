@@ -129,7 +129,9 @@ fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> 
         (Some(command), Some(value)) => (command.to_owned(), value.to_owned()),
         _ => {
             let body: std::result::Result<RaftJson, _> = serde_json::from_slice(&call.request.body);
-            let body = body.map_err(|error| Error::Invalid(format!("the request body is not a valid command: {error}")))?;
+            let body = body.map_err(|error| {
+                Error::Invalid(format!("the request body is not a valid command: {error}"))
+            })?;
             (body.command, body.value)
         }
     };

@@ -68,8 +68,11 @@ fn time(at_ms: i64) -> Time {
 
 /// Opens a proposal, or gives an open one other texts. The body is JSON ([`SaveJson`]).
 fn save(call: Call<'_>) -> Result<Answer> {
-    let body: SaveJson = serde_json::from_slice(&call.request.body)
-        .map_err(|error| Error::Invalid(format!("the request body must be a JSON object with changes: {error}")))?;
+    let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
+        Error::Invalid(format!(
+            "the request body must be a JSON object with changes: {error}"
+        ))
+    })?;
     let (services, mut caller) = (Arc::clone(call.services), call.caller());
     caller.routing.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
     if body.changes.is_empty() == body.rules.is_none() {
@@ -79,7 +82,9 @@ fn save(call: Call<'_>) -> Result<Answer> {
     }
     if body.rules.is_some() {
         if body.id.is_some() {
-            return Err(Error::Invalid("the approval rules in a proposal cannot be edited: open a new proposal".to_owned()));
+            return Err(Error::Invalid(
+                "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
+            ));
         }
         let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(time));
         let edit = Edit::Open {

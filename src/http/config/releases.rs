@@ -98,8 +98,11 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
 }
 
 fn release(call: Call<'_>) -> Result<Answer> {
-    let body: ReleaseJson = serde_json::from_slice(&call.request.body)
-        .map_err(|error| Error::Invalid(format!("the request body must be a JSON object with changes: {error}")))?;
+    let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
+        Error::Invalid(format!(
+            "the request body must be a JSON object with changes: {error}"
+        ))
+    })?;
     // A change with a misspelled `content` would delete its config.
     if let Some(name) = body
         .changes
@@ -119,11 +122,17 @@ fn release(call: Call<'_>) -> Result<Answer> {
             let target = match (undo.releases, undo.reason) {
                 (Some(ids), None) => Target::Ids(ids.into_iter().collect()),
                 (None, Some(reason)) => Target::Reason(reason),
-                _ => return Err(Error::Invalid("undo requires exactly one of the fields releases and reason".to_owned())),
+                _ => {
+                    return Err(Error::Invalid(
+                        "undo requires exactly one of the fields releases and reason".to_owned(),
+                    ));
+                }
             };
             let namespace = undo.namespace_id.as_deref().map(NamespaceId::new);
             call.reply_later(async move { services.undo(&caller, namespace, target).await })
         }
-        _ => Err(Error::Invalid("a release requires exactly one of the fields changes and undo".to_owned())),
+        _ => Err(Error::Invalid(
+            "a release requires exactly one of the fields changes and undo".to_owned(),
+        )),
     }
 }

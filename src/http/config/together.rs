@@ -70,7 +70,9 @@ impl ChangeJson {
             Some("") => Expected::Nothing,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
-                Expected::Content(md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?)
+                Expected::Content(
+                    md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?,
+                )
             }
         })
     }

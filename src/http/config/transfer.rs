@@ -298,7 +298,9 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
     let into = valid(Some(into.ok_or(Error::missing(name))?))?;
     let (target, dialect) = (target(&call, into)?, call.route.dialect);
     let chosen: Vec<CopyJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
-        Error::Invalid(format!("the request body must be a JSON array of configs to clone: {error}"))
+        Error::Invalid(format!(
+            "the request body must be a JSON array of configs to clone: {error}"
+        ))
     })?;
     let none = |why| nothing(dialect, why, json!({"succCount": 0}));
     if chosen.is_empty() {

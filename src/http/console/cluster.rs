@@ -44,7 +44,9 @@ fn trends(call: Call<'_>) -> Result<Answer> {
         None | Some("" | "hour") => false,
         Some("day") => true,
         Some(other) => {
-            return Err(Error::Invalid(format!("invalid range '{other}': expected hour or day")));
+            return Err(Error::Invalid(format!(
+                "invalid range '{other}': expected hour or day"
+            )));
         }
     };
     let services = Arc::clone(call.services);

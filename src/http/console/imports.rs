@@ -42,8 +42,9 @@ fn import(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
         let items = items.map_err(|error| Error::Internal(error.to_string()))?;
-        let items = items
-            .map_err(|error| Error::Invalid(format!("the request body must be a JSON array of items: {error}")))?;
+        let items = items.map_err(|error| {
+            Error::Invalid(format!("the request body must be a JSON array of items: {error}"))
+        })?;
         if items.len() > ITEMS_MAX {
             let why = format!(
                 "{} items exceed the limit of {ITEMS_MAX}: send them in batches",

@@ -43,7 +43,9 @@ fn add(call: Call<'_>) -> Result<Answer> {
     };
     let seconds = figure("seconds")?;
     if seconds == Some(0) {
-        return Err(Error::Invalid("the duration of a limit must be at least 1 second".to_owned()));
+        return Err(Error::Invalid(
+            "the duration of a limit must be at least 1 second".to_owned(),
+        ));
     }
     let limit = Limit {
         address: text("address"),

@@ -17,7 +17,9 @@ pub(super) static ROWS: &[Route] = rows! {
 /// `services` is a JSON list of namespace, group and name.
 fn notes(call: Call<'_>) -> Result<Answer> {
     let named: Vec<(String, String, String)> = serde_json::from_str(call.params.required("services")?)
-        .map_err(|error| Error::Invalid(format!("services must be a JSON array of service names: {error}")))?;
+        .map_err(|error| {
+            Error::Invalid(format!("services must be a JSON array of service names: {error}"))
+        })?;
     if named.len() > SERVICES_MAX {
         return Err(Error::Invalid(format!(
             "at most {SERVICES_MAX} services can be queried per request, got {}",

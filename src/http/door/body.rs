@@ -62,7 +62,12 @@ pub(super) async fn read_body(
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
-    let too_large = || refusal(StatusCode::PAYLOAD_TOO_LARGE, "the request body is larger than 32 MiB");
+    let too_large = || {
+        refusal(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            "the request body is larger than 32 MiB",
+        )
+    };
     let announced = announced(headers);
     read.announced = announced.map(|length| length as u64);
     if announced.is_some_and(|length| length > BODY_BYTES_MAX) {

@@ -92,7 +92,11 @@ fn read(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<In
 
 /// Parses the description in a full beat (`RsInfo`). Unknown fields are ignored.
 fn full<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
-    let unreadable = || Error::Invalid(format!("beat must be a JSON object that describes an instance: {beat}"));
+    let unreadable = || {
+        Error::Invalid(format!(
+            "beat must be a JSON object that describes an instance: {beat}"
+        ))
+    };
     // The metadata is parsed separately, so that its values stay as they are written.
     let mut raw: BTreeMap<String, &RawValue> = serde_json::from_str(beat).map_err(|_| unreadable())?;
     let metadata = raw.remove("metadata").map(metadata::of_json);

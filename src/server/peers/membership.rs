@@ -244,7 +244,10 @@ fn not_leader(status: &NodeStatus) -> CallReply {
         .and_then(|id| status.raft.configuration.members.get(&id))
         .cloned();
     let sentence = match &leader {
-        Some(leader) => format!("node {} at {} is the leader: send the request there", leader.id, leader.address),
+        Some(leader) => format!(
+            "node {} at {} is the leader: send the request there",
+            leader.id, leader.address
+        ),
         None => "no leader is known: try again".to_owned(),
     };
     CallReply::refused(WhyRefused::NotLeader(leader), sentence)

@@ -82,7 +82,9 @@ impl Access {
             } => {
                 let permission = RolePermission::new(&role, &resource, &actions);
                 let revoke = self.accounts.set_permission(permission, false, &caller);
-                let missing = format!("permission not found: {role} {resource} {actions} (see `rnacos permission list`)");
+                let missing = format!(
+                    "permission not found: {role} {resource} {actions} (see `rnacos permission list`)"
+                );
                 self.must_change(revoke, missing).await?;
                 format!("revoked {actions} on {resource} from role {role}")
             }

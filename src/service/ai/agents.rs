@@ -139,8 +139,9 @@ impl Agents {
             .map(|field| text(card, field).unwrap_or_default())
             .into();
         if self.is_card_of_another(namespace, name, version) {
-            let text =
-                format!("the card of another agent is already stored as {name}-{version}: choose a different version");
+            let text = format!(
+                "the card of another agent is already stored as {name}-{version}: choose a different version"
+            );
             return Err(refused(AiRefusal::AgentVersionExists, text));
         }
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());

@@ -111,7 +111,9 @@ impl AppliedResources {
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
             match self.skill(key, &version) {
                 Ok(skill) => after.description = skill.description.into(),
-                Err(error) => tracing::warn!(%error, "failed to update the skill description; keeping the description of another version"),
+                Err(error) => {
+                    tracing::warn!(%error, "failed to update the skill description; keeping the description of another version")
+                }
             }
         }
         after
@@ -144,7 +146,9 @@ fn missing(key: &Key) -> Error {
 /// It is too long.
 pub fn check_text(name: &str, text: &str) -> Result<()> {
     if text.len() > TEXT_MAX && text.chars().count() > TEXT_MAX {
-        return Err(Error::Invalid(format!("{name} must be at most {TEXT_MAX} characters long")));
+        return Err(Error::Invalid(format!(
+            "{name} must be at most {TEXT_MAX} characters long"
+        )));
     }
     Ok(())
 }

@@ -277,11 +277,13 @@ fn of_certificate(one: &InUse, has_authority: bool, now_ms: i64) -> Option<Notic
     let (file, subject) = (one.file.display(), &one.certificate.subject);
     let next_step = match (one.is_authority, has_ended) {
         (false, false) => "renew it; the new files are loaded without a restart",
-        (false, true) => {
-            "TLS clients reject this node. Renew it; the new files are loaded without a restart"
+        (false, true) => "TLS clients reject this node. Renew it; the new files are loaded without a restart",
+        (true, false) => {
+            "add the new CA certificate to the file, and issue client certificates from the new CA"
         }
-        (true, false) => "add the new CA certificate to the file, and issue client certificates from the new CA",
-        (true, true) => "clients with certificates from this CA are rejected. Replace it with the new CA certificate",
+        (true, true) => {
+            "clients with certificates from this CA are rejected. Replace it with the new CA certificate"
+        }
     };
     Some(Notice {
         sentence: format!("certificate {subject} in {file} {ends}: {next_step}"),

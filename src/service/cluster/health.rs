@@ -42,7 +42,9 @@ impl Cluster {
         self.check_data()?;
         let status = self.log.consensus().status();
         if status.space != Space::Ample {
-            return Err("disk space is low: writes are rejected; free up space on the data volume".to_owned());
+            return Err(
+                "disk space is low: writes are rejected; free up space on the data volume".to_owned(),
+            );
         }
         if status.raft.leader.is_none() {
             return Err("no leader is known: writes are rejected, reads may be stale".to_owned());

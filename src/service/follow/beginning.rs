@@ -114,7 +114,10 @@ impl Follow {
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
         if is_cluster(client, own).await {
-            return Err(Error::Invalid(format!("{} is an address of this cluster", task.address())));
+            return Err(Error::Invalid(format!(
+                "{} is an address of this cluster",
+                task.address()
+            )));
         }
         Ok(claim::follower(client).await?.unwrap_or_default())
     }

@@ -71,7 +71,7 @@ impl Follower {
             let began = clock::now();
             if let Err(error) = self.check(&mut check, is_whole).await {
                 check.pool.after(&error);
-                let failure = format!("the check of what consumers get: {error}");
+                let failure = format!("consistency check failed: {error}");
                 self.memory().name_failures(Topic::Check, vec![failure]);
                 continue;
             }
@@ -115,7 +115,7 @@ impl Follower {
         let mut failures = Vec::new();
         for (about, found) in all.into_iter().zip(found) {
             if let (Err(error), None) = (&found, failures.first()) {
-                failures.push(format!("the check of what consumers get of {about}: {error}"));
+                failures.push(format!("consistency check of {about} failed: {error}"));
             }
             check.differences.checked(about, found.unwrap_or_default());
         }
@@ -221,9 +221,9 @@ impl Follower {
         let theirs = client.consume_config(name(key)).await?;
         let ours = self.parts.configs.state.get(key).map(|entry| entry.md5);
         let why = match (theirs, ours) {
-            (Consumed::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "its text differs",
-            (Consumed::Text(_), None) => "it is served only there",
-            (Consumed::Missing, Some(_)) if !self.task.is_read_only => "it is served only here",
+            (Consumed::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
+            (Consumed::Text(_), None) => "served only by the remote registry",
+            (Consumed::Missing, Some(_)) if !self.task.is_read_only => "served only by this cluster",
             _ => return Ok(None),
         };
         Ok(Some(why.to_owned()))

@@ -57,7 +57,7 @@ impl Follower {
             // Somebody may have deleted the marker.
             None => claim(client, self.cluster()).await,
             Some(other) => {
-                let why = format!("the cluster {other} follows it now, so this one pauses");
+                let why = format!("cluster {other} has taken over the sync, so this cluster has paused it");
                 self.report().displaced_by = other;
                 self.pause(why).await
             }
@@ -83,7 +83,7 @@ impl Follower {
             return Ok(());
         }
         self.report().kept.restored = Some(Restored { site: id, confirmed });
-        let why = "it is not the cluster that was copied before, so this one pauses";
+        let why = "the remote cluster is not the one that was synced before, so sync is paused";
         self.pause(why.to_owned()).await
     }
 

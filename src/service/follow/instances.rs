@@ -138,7 +138,7 @@ impl Subject for TheirServices {
     async fn compare(&mut self, tools: &mut Tools<ServiceKey>, scope: Scope<ServiceKey>) -> Result<()> {
         let follower = Arc::clone(&tools.follower);
         if follower.parts.registry.discovery.readiness() != Readiness::Ready {
-            let why = "this node does not know all instances yet";
+            let why = "this node has not loaded all instances yet";
             return Err(FollowError::TryAgain(why.to_owned()));
         }
         let is_followed = |name: &ServiceKey| tools.namespaces.contains(&name.namespace_id());

@@ -30,8 +30,8 @@ impl Follower {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
             let deleted = |why: &str| Err(FollowError::NeedsOperator(why.to_owned()));
             let done = match (theirs.get(id), ours.get(id)) {
-                (Some(_), None) if was_on_both => deleted("it was deleted here, and stays there"),
-                (None, Some(_)) if was_on_both => deleted("it was deleted there, and stays here"),
+                (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
+                (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
                 (Some(there), None) => self.create_here(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.add_namespace(id.as_str(), &here.name, &here.description);
@@ -52,7 +52,8 @@ impl Follower {
         if self.task.is_read_only {
             let named = self.task.namespaces.iter();
             let missing = named.filter(|id| is_wanted(id) && !theirs.contains_key(id));
-            failures.extend(missing.map(|id| format!("namespace {id}: nobody has created it there")));
+            failures
+                .extend(missing.map(|id| format!("namespace {id}: does not exist in the remote registry")));
         }
         let listed = theirs.into_keys().chain([NamespaceId::default()]).collect();
         let mut others = created;
@@ -132,7 +133,7 @@ impl Follower {
             .extend(found.ids.iter().map(|id| NamespaceId::new(id)));
         let gap = found
             .gap
-            .map(|why| format!("namespaces that nobody has created: {why}"));
+            .map(|why| format!("namespaces that are in use but were never created: {why}"));
         memory.name_failures(Topic::Uncreated, Vec::from_iter(gap));
         Ok(())
     }

@@ -90,7 +90,7 @@ impl Pool {
 
     /// The client for single requests.
     pub(super) fn first(&mut self) -> Result<&mut Client> {
-        let missing = || FollowError::TryAgain("there is no connection".to_owned());
+        let missing = || FollowError::TryAgain("not connected to the remote registry".to_owned());
         self.clients.first_mut().ok_or_else(missing)
     }
 

@@ -17,7 +17,7 @@ use migration::left_behind;
 
 /// What stays behind in every namespace of a Nacos or r-nacos.
 const LEFT_IN_NACOS: &str =
-    "variants, histories of configs, settings of services: `rnacos import` copies them";
+    "gray versions, config history, service settings: use `rnacos import` to copy them";
 
 impl Follower {
     /// Compares prompts and skills once.
@@ -60,7 +60,7 @@ impl Follower {
             self.parts.resources.list(kind, namespace).into_iter().collect();
         let mut only_here = Vec::new();
         let Some(names) = client.resource_names(kind, id).await? else {
-            let why = "the other registry has no prompts and skills";
+            let why = "the remote registry does not support prompts and skills";
             failures.extend(
                 ours.keys()
                     .map(|name| format!("{} {id}/{name}: {why}", kind.as_str())),
@@ -82,8 +82,8 @@ impl Follower {
         }
         only_here.extend(ours.into_keys().map(String::from));
         let why = match self.task.is_read_only {
-            true => "it exists only here",
-            false => "it exists only here; `rnacos export nacos` copies it",
+            true => "exists only in this cluster",
+            false => "exists only in this cluster; use `rnacos export nacos` to copy it",
         };
         failures.extend(
             only_here
@@ -100,7 +100,7 @@ impl Follower {
         match resources.differences(&copy, copy.md5)? {
             Some(differences) if differences.is_empty() => return Ok(()),
             Some(differences) if !overwrites || differences.contains(&"content") => {
-                let why = format!("it differs here: {}", differences.join(", "));
+                let why = format!("the local copy differs: {}", differences.join(", "));
                 return Err(FollowError::NeedsOperator(why));
             }
             _ => {}

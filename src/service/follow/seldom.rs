@@ -48,7 +48,7 @@ impl Follower {
         self.namespaces(client).await?;
         self.find_uncreated(client).await?;
         if let Err(error) = of_one(self.compare_variants(client, equal_variants).await)? {
-            let failure = format!("variants of configs: {error}");
+            let failure = format!("gray versions of configs: {error}");
             self.memory().name_failures(Topic::Variants, vec![failure]);
         }
         if self.task.is_read_only {

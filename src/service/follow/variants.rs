@@ -35,16 +35,18 @@ impl Follower {
                         still.insert(known);
                         continue;
                     }
-                    Some(_) => "it differs there",
+                    Some(_) => "differs in the remote registry",
                     None if equal.contains(&known) => {
                         let (name, rule) = (gray.name.clone(), gray.rule.clone());
                         let (variant, caller) = (Variant::Gray { name, rule }, Caller::follower());
                         self.parts.configs.remove(key.clone(), variant, &caller).await?;
                         continue;
                     }
-                    None => "its clients get it only here; stop it here if they should get the config",
+                    None => {
+                        "active only in this cluster; stop it here if its clients should get the stable version"
+                    }
                 };
-                failures.push(format!("variant {} of {}: {why}", gray.name, path(&key)));
+                failures.push(format!("gray version {} of {}: {why}", gray.name, path(&key)));
             }
         }
         *equal = still;

@@ -79,7 +79,9 @@ impl Source {
                 let address = without_login(&format!("{:?}", route.url));
                 let mut client = Client::new(Transport::by(*route, login)?);
                 if is_cluster(&mut client, node.cluster_id()).await {
-                    return Err(SourceError::Unreadable(format!("{address} is an address of this cluster")));
+                    return Err(SourceError::Unreadable(format!(
+                        "{address} is an address of this cluster"
+                    )));
                 }
                 running::read(&mut client, kind, wanted, &out).await
             }

@@ -143,18 +143,14 @@ impl Proposals {
             })
             .await?
         {
-            tracing::warn!(
-                proposal = id,
-                error = why,
-                "failed to publish scheduled proposal"
-            );
+            tracing::warn!(proposal = id, error = why, "failed to publish scheduled proposal");
         }
         Ok(())
     }
 
     async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
         if late_ms > LATE_MAX_MS {
-            let why = "the time was missed by more than an hour: publish it now, or set another time";
+            let why = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
             return Err(Error::Invalid(why.to_owned()));
         }
         let server = Caller::default();

@@ -310,12 +310,7 @@ impl Delivery {
         let since_ms = *self.progress.failing_since_ms.get_or_insert(now_ms);
         self.progress.is_stopped = answered.status == Some(GONE) || now_ms - since_ms >= GIVE_UP_AFTER_MS;
         let (webhook, host) = (self.number, self.hook.host());
-        tracing::warn!(
-            webhook,
-            host,
-            error = answered.error,
-            "webhook delivery failed"
-        );
+        tracing::warn!(webhook, host, error = answered.error, "webhook delivery failed");
         self.progress.error = answered.error;
     }
 

@@ -111,9 +111,9 @@ impl Format {
             Some(code) => {
                 let text = ["errmsg", "msg"].iter().find_map(|name| answer[*name].as_str());
                 let text: String = text.unwrap_or_default().chars().take(200).collect();
-                Err(format!("it answered with the code {code}: {text}"))
+                Err(format!("the receiver returned code {code}: {text}"))
             }
-            None => Err("it answered without a code".to_owned()),
+            None => Err("the response of the receiver contains no code".to_owned()),
         }
     }
 }

@@ -100,8 +100,7 @@ impl Hook {
     pub(super) fn check_address(&self, guard: &Guard) -> Result<()> {
         if client::http::Url::parse(&self.url).is_err() {
             return Err(Error::Invalid(
-                "invalid webhook URL: check the port, and encode / in a password as %2F"
-                    .to_owned(),
+                "invalid webhook URL: check the port, and encode / in a password as %2F".to_owned(),
             ));
         }
         match self.address() {
@@ -125,7 +124,9 @@ impl Hook {
             is_on,
         } = change;
         let set = |place: &mut String, name: &str, text: Option<String>, max: usize| match text {
-            Some(text) if text.len() > max => Err(Error::Invalid(format!("{name} exceeds the maximum length of {max}"))),
+            Some(text) if text.len() > max => Err(Error::Invalid(format!(
+                "{name} exceeds the maximum length of {max}"
+            ))),
             Some(text) => {
                 text.trim().clone_into(place);
                 Ok(())
@@ -151,7 +152,9 @@ impl Hook {
             .iter()
             .any(|pattern| pattern.len() > TEXT_MAX)
         {
-            return Err(Error::Invalid(format!("filter exceeds the maximum length of {TEXT_MAX}")));
+            return Err(Error::Invalid(format!(
+                "filter exceeds the maximum length of {TEXT_MAX}"
+            )));
         }
         let uri: Option<Uri> = self.url.parse().ok();
         let is_http =

@@ -87,7 +87,7 @@ impl Sender {
 
     pub(super) async fn send(&mut self, message: &Message) -> ReceiverAnswer {
         let sent = tokio::time::timeout(WITHIN, self.exchange(message)).await;
-        let late = || Err(format!("no complete answer within {} s", WITHIN.as_secs()));
+        let late = || Err(format!("no complete response within {} s", WITHIN.as_secs()));
         sent.unwrap_or_else(|_| late())
             .unwrap_or_else(|error| ReceiverAnswer {
                 error,
@@ -118,9 +118,7 @@ impl Sender {
         if let Some(login) = &client.route().url.login {
             request = request.header(AUTHORIZATION, login.basic());
         }
-        let request = request
-            .body(body)
-            .map_err(|_| "the address is not a URL".to_owned())?;
+        let request = request.body(body).map_err(|_| "invalid URL".to_owned())?;
         let (head, body) = client
             .stream(request)
             .await
@@ -134,7 +132,7 @@ impl Sender {
             (Err(error), _) => return Err(without_path(&error)),
         };
         let accepted = match head.status {
-            status if !status.is_success() => Err(format!("it answered {status}")),
+            status if !status.is_success() => Err(format!("the receiver returned {status}")),
             _ => self.form.accepts(&body),
         };
         if accepted.is_ok() {
@@ -193,7 +191,7 @@ fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
 /// An error without the path and the query, which may contain a token.
 fn without_path(error: &HttpError) -> String {
     match error {
-        HttpError::NotUrl(_) => "the address is not a URL".to_owned(),
+        HttpError::NotUrl(_) => "invalid URL".to_owned(),
         error => error.to_string(),
     }
 }

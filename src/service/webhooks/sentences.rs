@@ -97,10 +97,7 @@ impl Language {
     pub(super) fn trouble(self, notice: &TroubleNotice) -> String {
         let Trouble { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {
-            (Kind::Service, false) => [
-                "Service {0} has no instances left.",
-                "服务 {0} 已没有任何实例。",
-            ],
+            (Kind::Service, false) => ["Service {0} has no instances left.", "服务 {0} 已没有任何实例。"],
             (Kind::Service, true) => ["Service {0} has instances again.", "服务 {0} 又有实例了。"],
             (Kind::Node, false) => ["Node {0} is not responding.", "节点 {0} 没有响应。"],
             (Kind::Node, true) => ["Node {0} has recovered.", "节点 {0} 已恢复。"],

@@ -59,7 +59,9 @@ impl Manifest {
         };
         if current.len() != CURRENT_BYTES {
             let (path, found) = (path.display(), current.len());
-            return Ok(Err(format!("{path} has size {found}, expected {CURRENT_BYTES} bytes")));
+            return Ok(Err(format!(
+                "{path} has size {found}, expected {CURRENT_BYTES} bytes"
+            )));
         }
         let mut fields = Fields(&current);
         let (number, checksum, kind) = (fields.u64(), fields.u128(), fields.u8());

@@ -65,7 +65,9 @@ impl Chain {
             return Err(format!("entry {key} contains the data of another entry"));
         }
         if entry.previous != self.last.checksum || entry.id.term < self.last.id.term {
-            return Err(format!("entry {key} does not continue the checksum chain of the previous entry"));
+            return Err(format!(
+                "entry {key} does not continue the checksum chain of the previous entry"
+            ));
         }
         if entry.kind == EntryKind::Configuration {
             let configuration = Configuration::decode(&entry.payload);

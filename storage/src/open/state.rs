@@ -87,7 +87,9 @@ impl Opening {
     /// leader must send everything again.
     fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
         if !self.can_rebuild(log)? {
-            let text = format!("the state tables are unusable ({reason}), and no snapshot is available to rebuild them");
+            let text = format!(
+                "the state tables are unusable ({reason}), and no snapshot is available to rebuild them"
+            );
             self.refuse_lone_damaged(&text)?;
             self.suspect(text)?;
             log.restart_at(LogBase::default(), self.newest_membership());

@@ -128,7 +128,10 @@ impl fmt::Display for Inspection {
             None => writeln!(f, "data directory: the FORMAT file is missing or corrupt")?,
         }
         match &self.slots {
-            Slots::Missing => writeln!(f, "mark: missing; the record of votes and acknowledgements is lost")?,
+            Slots::Missing => writeln!(
+                f,
+                "mark: missing; the record of votes and acknowledgements is lost"
+            )?,
             Slots::Lost => {
                 writeln!(
                     f,
@@ -155,10 +158,7 @@ impl fmt::Display for Inspection {
                 && last < mark.synced.id.index
                 && mark.snapshot != mark.synced.id
             {
-                writeln!(
-                    f,
-                    "log: SUSPECT: later entries were acknowledged but are missing"
-                )?;
+                writeln!(f, "log: SUSPECT: later entries were acknowledged but are missing")?;
             }
         }
         fmt_scan(f, "log", &self.log)?;

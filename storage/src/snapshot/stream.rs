@@ -86,8 +86,8 @@ impl<R: Read> SnapshotStream<R> {
         if crc32fast::hash(&header) != crc {
             return Err(StreamError::Damaged("header checksum mismatch"));
         }
-        this.configuration = Configuration::decode(&membership)
-            .map_err(|_| StreamError::Damaged("invalid membership"))?;
+        this.configuration =
+            Configuration::decode(&membership).map_err(|_| StreamError::Damaged("invalid membership"))?;
         this.chain = crc;
         Ok(this)
     }

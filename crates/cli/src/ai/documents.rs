@@ -184,11 +184,11 @@ fn latest_note(document: &Document, previous: Option<&str>, is_latest: bool) -> 
         .is_some_and(|draft| *draft == true);
     match previous {
         _ if is_draft => " as a draft".to_owned(),
-        Some(previous) if is_latest => format!(" as the latest, in place of {previous}"),
+        Some(previous) if is_latest => format!(" as the latest version, replacing {previous}"),
         Some(previous) => {
             let version = &document.version;
             warn(format_args!(
-                "version {previous} stays the latest; add --latest to make {version} the latest instead"
+                "version {previous} remains the latest; use --latest to mark {version} as the latest"
             ));
             served(previous)
         }

@@ -105,11 +105,14 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
         let refused = |why: &str| Failure::NotDone(format!("{}: {why}", path.display()));
         let about = fs::symlink_metadata(&path).map_err(Failure::file(&path))?;
         if !about.is_file() {
-            return Err(refused("a skill cannot contain symbolic links; replace the link with a copy"));
+            return Err(refused(
+                "a skill cannot contain symbolic links; replace the link with a copy",
+            ));
         }
         let name = name.to_str().map(with_slashes).filter(|name| is_inside(name));
-        let name =
-            name.ok_or_else(|| refused("the file name is not valid UTF-8 or is not allowed on Windows; rename the file"))?;
+        let name = name.ok_or_else(|| {
+            refused("the file name is not valid UTF-8 or is not allowed on Windows; rename the file")
+        })?;
         bytes += about.len();
         if files.len() == FILES_MAX || bytes > UNPACKED_MAX as u64 {
             return Err(Failure::NotDone(format!(

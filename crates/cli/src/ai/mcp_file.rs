@@ -64,10 +64,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
         ));
     }
     if server.contains_key("remote") {
-        return Err(mistake(
-            "remote",
-            "unknown field remote; did you mean remotes?",
-        ));
+        return Err(mistake("remote", "unknown field remote; did you mean remotes?"));
     }
     check_fronts(&server)?;
     if is_of_registry && text(&server, "protocol").is_none() {

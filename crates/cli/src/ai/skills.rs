@@ -93,8 +93,10 @@ async fn push_one(
         ));
     }
     if !left_out.is_empty() {
-        made.said
-            .push_str(&format!("; skipped (use --all to include): {}", skill::listed(left_out)));
+        made.said.push_str(&format!(
+            "; skipped (use --all to include): {}",
+            skill::listed(left_out)
+        ));
     }
     Ok((made.said, made.released))
 }
@@ -113,8 +115,7 @@ pub(super) async fn get(
     ]
     .concat();
     let packed = context.client.skill_file("/v3/client/ai/skills", &params).await?;
-    let files =
-        skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("skill {name}: {error}")))?;
+    let files = skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("skill {name}: {error}")))?;
     let (dir, folder) = (dir.join(name), format!("{name}/"));
     let inside = |path: String| path.strip_prefix(&folder).unwrap_or(&path).to_owned();
     let files: Files = files

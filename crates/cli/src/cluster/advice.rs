@@ -255,8 +255,9 @@ pub(super) fn for_member(
             "node {id} is low on disk space; free up space on its data volume"
         ));
     }
-    (report.status.leader.is_none() && !is_explained)
-        .then(|| format!("node {id} has no contact with a leader; check the network between it and the other nodes"))
+    (report.status.leader.is_none() && !is_explained).then(|| {
+        format!("node {id} has no contact with a leader; check the network between it and the other nodes")
+    })
 }
 
 fn for_missing(id: u64, obstacle: &Obstacle, leads: bool) -> String {

@@ -96,7 +96,9 @@ impl Operator {
                 "the node at {address} rejected the cluster token; set RNACOS_CLUSTER_TOKEN to the node's token, or \
                  use its settings file with -e FILE"
             ),
-            Some((address, why)) => format!("the node at {address} is running but did not return its status: {why}"),
+            Some((address, why)) => {
+                format!("the node at {address} is running but did not return its status: {why}")
+            }
             None => {
                 let details: Vec<String> = obstacles.iter().map(|(_, why)| why.to_string()).collect();
                 format!(
@@ -236,7 +238,10 @@ impl Search {
     }
 
     fn sent_on_to(&mut self, leader: &Member) {
-        self.last_obstacle = format!("node {} at {} is reported to be the leader", leader.id, leader.address);
+        self.last_obstacle = format!(
+            "node {} at {} is reported to be the leader",
+            leader.id, leader.address
+        );
         self.hint = Some(leader.address.clone());
     }
 

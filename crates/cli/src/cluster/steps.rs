@@ -98,7 +98,10 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
         !configuration.members.contains_key(&id) && !configuration.is_joint()
     };
     let out = operator
-        .wait_for("the membership change started, but its completion could not be confirmed", is_out)
+        .wait_for(
+            "the membership change started, but its completion could not be confirmed",
+            is_out,
+        )
         .await?;
     // The leader already uses the new membership. It is committed when everything currently in the leader's log is
     // committed.

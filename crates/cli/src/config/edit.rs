@@ -170,7 +170,10 @@ impl TextFile {
 
     /// Keeps the file after a failure, and tells the user where it is, so that no work is lost.
     fn kept(&self, why: &str) -> Failure {
-        Failure::NotDone(format!("{why}. Your changes are saved in {}", self.path.display()))
+        Failure::NotDone(format!(
+            "{why}. Your changes are saved in {}",
+            self.path.display()
+        ))
     }
 
     fn remove(&self) {
@@ -184,9 +187,7 @@ fn open_editor(path: &Path) -> Result<(), Failure> {
     let editor = profile::editor();
     match platform::run_with_file(&editor, path) {
         Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(io::Error::other(format!(
-            "editor `{editor}` failed ({status})"
-        ))),
+        Ok(status) => Err(io::Error::other(format!("editor `{editor}` failed ({status})"))),
         Err(error) => Err(error),
     }
     .map_err(Failure::file(path))

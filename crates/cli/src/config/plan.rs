@@ -378,7 +378,10 @@ async fn write(
         )));
     }
     if plan.entries() > 1 {
-        counts.push_str(&format!("; clients receive the changes in {} batches", plan.entries()));
+        counts.push_str(&format!(
+            "; clients receive the changes in {} batches",
+            plan.entries()
+        ));
     }
     let (route, is_partial) = (how.route, !plan.left_out.is_empty());
     let done = |context: &Context, released: &Released| {

@@ -77,7 +77,9 @@ pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     } else {
         let (text, is_broken) = encoding.decode_without_bom_handling(text);
         if is_broken {
-            return Err("the file has a UTF-16 byte order mark but is not valid UTF-16; save it as UTF-8".to_owned());
+            return Err(
+                "the file has a UTF-16 byte order mark but is not valid UTF-16; save it as UTF-8".to_owned(),
+            );
         }
         (text.into_owned(), "as UTF-8, converted from UTF-16")
     };

@@ -144,7 +144,10 @@ fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
         let entry = entry.map_err(Failure::file(dir))?;
         let name = entry.file_name().into_string();
         let name = name.map_err(|name| {
-            Failure::NotDone(format!("{}: the file name is not valid UTF-8", dir.join(name).display()))
+            Failure::NotDone(format!(
+                "{}: the file name is not valid UTF-8",
+                dir.join(name).display()
+            ))
         })?;
         if is_file_name(&name) {
             found.push((entry.path(), name));

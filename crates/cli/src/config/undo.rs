@@ -75,7 +75,11 @@ fn describe(undone: &Undone) -> String {
             } else {
                 String::new()
             };
-            let variant = if one.gray_name.is_empty() { "" } else { " gray version " };
+            let variant = if one.gray_name.is_empty() {
+                ""
+            } else {
+                " gray version "
+            };
             format!(
                 "{sign} {place}{}/{}{variant}{}{note}\n",
                 one.group_name, one.data_id, one.gray_name
@@ -104,7 +108,10 @@ fn describe(undone: &Undone) -> String {
         shown.push_str(&format!(", {left_out} skipped"));
     }
     if undone.entries > 1 {
-        shown.push_str(&format!("; clients receive the changes in {} batches", undone.entries));
+        shown.push_str(&format!(
+            "; clients receive the changes in {} batches",
+            undone.entries
+        ));
     }
     shown
 }
@@ -125,8 +132,9 @@ async fn undo_by_message(
     for one in released {
         let name = format!("{}/{}", one.listed.group, one.listed.data_id);
         if !one.is_newest {
-            back.left_out
-                .push(format!("{name}: skipped because it was modified after the release"));
+            back.left_out.push(format!(
+                "{name}: skipped because it was modified after the release"
+            ));
             continue;
         }
         let key = (namespace, one.listed.group.as_str(), one.listed.data_id.as_str());

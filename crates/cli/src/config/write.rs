@@ -206,7 +206,11 @@ async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: W
             done => return done,
         }
     }
-    Err(ClientError::Conflict(format!("failed to publish {}: too many concurrent modifications", full_name(name))).into())
+    Err(ClientError::Conflict(format!(
+        "failed to publish {}: too many concurrent modifications",
+        full_name(name)
+    ))
+    .into())
 }
 
 async fn try_put(
@@ -282,7 +286,7 @@ fn check_md5(
         ))),
         (Some(md5), Some(known)) if is_proposal && !known.has_md5(&md5.to_ascii_lowercase()) => {
             Err(ClientError::Conflict(format!(
-                "the MD5 of {} is {}, not {md5}",
+                "MD5 mismatch for {}: found {}, expected {md5}",
                 full_name(name),
                 known.md5
             )))

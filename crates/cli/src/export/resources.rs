@@ -64,15 +64,24 @@ fn obstacle(
 ) -> Option<String> {
     if there.is_some_and(|there| there.state != State::Draft) {
         let is_possible = has_content && it.state != State::Draft;
-        return (!is_possible).then(|| "this version is already published in the target with different data, and published versions are \
-             immutable".to_owned());
+        return (!is_possible).then(|| {
+            "this version is already published in the target with different data, and published versions are \
+             immutable"
+                .to_owned()
+        });
     }
     let mut others = all.iter().filter(|other| other.version != it.version);
     others.find_map(|other| match other.state {
-        State::Draft => Some(format!("version {} is still a draft in the target", other.version)),
+        State::Draft => Some(format!(
+            "version {} is still a draft in the target",
+            other.version
+        )),
         // The upload would get the next number.
         _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
-            Some(format!("the newer version {} is already published in the target", other.version))
+            Some(format!(
+                "the newer version {} is already published in the target",
+                other.version
+            ))
         }
         _ => None,
     })

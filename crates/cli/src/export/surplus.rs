@@ -112,7 +112,9 @@ impl Search<'_> {
     async fn handle(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
         let why = match self.deletion(item).await? {
             Deletion::None => "exists only in the target",
-            Deletion::Conflict => "conflict: deleted in the source and changed in the target; kept in the target",
+            Deletion::Conflict => {
+                "conflict: deleted in the source and changed in the target; kept in the target"
+            }
             Deletion::Here if !self.prunes => "deleted in the source; use --prune to delete it in the target",
             Deletion::Here => return self.delete(item, report).await,
         };

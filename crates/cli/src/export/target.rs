@@ -105,16 +105,18 @@ impl Target {
     /// The reason for which the registry has no place for such an item.
     pub(super) fn cannot_hold(&self, item: &Item) -> Option<&'static str> {
         match item {
-            Item::User(it) if !self.accounts.has_user(&it.user) => {
-                Some("the user does not exist in the target, and its API does not accept password hashes; create the \
-                     user in the target")
-            }
+            Item::User(it) if !self.accounts.has_user(&it.user) => Some(
+                "the user does not exist in the target, and its API does not accept password hashes; create the \
+                     user in the target",
+            ),
             Item::Role(_) | Item::Permission(_) if self.kind == Kind::RNacos => {
                 Some("r-nacos supports only three built-in roles")
             }
             Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos does not support gray releases"),
             Item::Resource(_) if self.kind == Kind::RNacos => Some(migration::r_nacos::NO_RESOURCES),
-            Item::Resource(_) if !self.holds_resources => Some("prompts and skills require Nacos 3.2 or later"),
+            Item::Resource(_) if !self.holds_resources => {
+                Some("prompts and skills require Nacos 3.2 or later")
+            }
             _ => None,
         }
     }
@@ -294,7 +296,8 @@ impl Target {
         let there = self.client.variants(key).await?;
         let there = there.iter().find(|there| there.name == it.variant);
         if there.is_none() && matches!(audience, Audience::Tag(_)) && !self.about.is_rnacos() && !overwrites {
-            let why = "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
+            let why =
+                "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
             return Ok(Imported::new(Outcome::Kept, why));
         }
         if there.is_none()

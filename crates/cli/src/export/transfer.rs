@@ -27,7 +27,10 @@ use migration::source::read_blocking;
 
 pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> CommandResult {
     if how.policy != Policy::Overwrite && !how.dry_run && file.exists() {
-        let why = format!("{} already exists; use `--policy overwrite` to replace it", file.display());
+        let why = format!(
+            "{} already exists; use `--policy overwrite` to replace it",
+            file.display()
+        );
         return Err(Failure::NotDone(why));
     }
     let mut context = Context::read_only(&how.server, settings)?;

@@ -20,7 +20,9 @@ pub(super) fn text(plan: &Value, registry: &str, is_read_only: bool) -> String {
     let no_base = if plan["hasBase"] == true { "" } else { NO_BASE };
     let copies = counted(&plan["copiesThere"], "ephemeral instance");
     let there = section(registry, &plan["there"]);
-    format!("{no_base}{there}The remote registry also receives the config rnacos.follow and copies of {copies}.\n{here}")
+    format!(
+        "{no_base}{there}The remote registry also receives the config rnacos.follow and copies of {copies}.\n{here}"
+    )
 }
 
 fn section(side: &str, writes: &Value) -> String {

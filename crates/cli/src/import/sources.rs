@@ -102,7 +102,10 @@ impl Origin {
             return Ok(Origin::File(path.to_owned()));
         }
         if !remote.at.contains(':') {
-            let why = format!("{} is not a file or directory; a URL must start with http://", remote.at);
+            let why = format!(
+                "{} is not a file or directory; a URL must start with http://",
+                remote.at
+            );
             return Err(Failure::NotDone(why));
         }
         let route = Box::new(route(remote)?);

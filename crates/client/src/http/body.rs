@@ -27,8 +27,8 @@ impl Body {
         loop {
             let within = self.limits.answer;
             let frame = timeout(within, self.incoming.frame()).await;
-            let frame =
-                frame.map_err(|_| HttpError::Broken(format!("no data received for {} s", within.as_secs())))?;
+            let frame = frame
+                .map_err(|_| HttpError::Broken(format!("no data received for {} s", within.as_secs())))?;
             let Some(frame) = frame else { return Ok(None) };
             let frame = frame.map_err(|error| HttpError::Broken(error.to_string()))?;
             if let Ok(bytes) = frame.into_data() {

@@ -46,7 +46,12 @@ pub(crate) async fn open_for_http2(
 
 async fn in_time<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
     let within = route.limits.connect;
-    let late = |_| unreachable(&route.url, format!("connection timed out after {} s", within.as_secs()));
+    let late = |_| {
+        unreachable(
+            &route.url,
+            format!("connection timed out after {} s", within.as_secs()),
+        )
+    };
     timeout(within, connecting).await.map_err(late)?
 }
 

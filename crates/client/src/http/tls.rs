@@ -125,9 +125,8 @@ impl Tls {
 
 fn trust(files: &TlsFiles) -> Result<Trust> {
     match &files.authorities {
-        Some(file) => {
-            Trust::new(certificates(file)?).ok_or_else(|| unusable(file, "the file contains no valid CA certificate"))
-        }
+        Some(file) => Trust::new(certificates(file)?)
+            .ok_or_else(|| unusable(file, "the file contains no valid CA certificate")),
         None => Trust::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority),
     }
 }
@@ -146,8 +145,7 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
     PrivateKeyDer::from_pem_file(path).map_err(|error| {
         let text = std::fs::read_to_string(path).unwrap_or_default();
         if text.contains("ENCRYPTED") {
-            let why =
-                "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
+            let why = "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
             return unusable(path, why);
         }
         match error {

@@ -65,7 +65,9 @@ pub enum KeyError {
     #[error("the secret is not valid base64 (generate one with: openssl rand -base64 32)")]
     Encoding,
     /// It is too short and could be guessed.
-    #[error("the secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)")]
+    #[error(
+        "the secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)"
+    )]
     Short,
     /// It is publicly known.
     #[error(

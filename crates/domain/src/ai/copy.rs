@@ -88,10 +88,7 @@ impl VersionCopy {
         match self.kind {
             Kind::Prompt => match Prompt::read(&self.content) {
                 Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
-                Ok(_) => Err(format!(
-                    "the template exceeds {} KiB",
-                    TEMPLATE_BYTES_MAX >> 10
-                )),
+                Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
             Kind::Skill => match Skill::of_packed(&self.content) {

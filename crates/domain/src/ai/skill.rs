@@ -70,9 +70,7 @@ pub enum BadSkill {
     #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
     TooLarge,
     /// A file would lie outside of the folder, is a link, or cannot be written on every system.
-    #[error(
-        "file {0:?} is a link, is outside the skill directory, or has a name that is invalid on Windows"
-    )]
+    #[error("file {0:?} is a link, is outside the skill directory, or has a name that is invalid on Windows")]
     Path(String),
     /// The encoding of a file's name is unknown.
     #[error(
@@ -92,7 +90,9 @@ pub enum BadSkill {
     #[error("SKILL.md, line {0}: invalid UTF-8; save the file as UTF-8")]
     Encoding(usize),
     /// `SKILL.md` has no front matter.
-    #[error("SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)")]
+    #[error(
+        "SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)"
+    )]
     NoBlock,
     /// A line of the front matter cannot be read.
     #[error(

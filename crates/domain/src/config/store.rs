@@ -336,7 +336,11 @@ impl Store {
         let added = entry.as_deref().map_or(0, bytes_of);
         let old = match entry {
             Some(entry) => {
-                assert!(entry.key == *key, "config {} is stored under the key {key}", entry.key);
+                assert!(
+                    entry.key == *key,
+                    "config {} is stored under the key {key}",
+                    entry.key
+                );
                 write(self.shard(key)).replace(ByKey(entry))
             }
             None => write(self.shard(key)).take(key),

@@ -10,7 +10,8 @@ use super::{Note, Registered, RemovalEffect, Side};
 use crate::model::Endpoint;
 
 /// Why nothing is copied of a service.
-const MIXED: &str = "the service has persistent instances in one registry and ephemeral instances in the other";
+const MIXED: &str =
+    "the service has persistent instances in one registry and ephemeral instances in the other";
 
 /// What the follower knows of one service. Only its notes outlast a change of the leader.
 #[derive(Clone, Debug, Default)]

@@ -6,8 +6,7 @@
 use crate::model::Md5;
 
 /// Why a config or an instance is not copied; see [`Step::OnlyHere`].
-pub const ONLY_HERE: &str =
-    "exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy";
+pub const ONLY_HERE: &str = "exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy";
 
 /// One of the two registries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

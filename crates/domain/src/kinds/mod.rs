@@ -394,9 +394,7 @@ impl StoredKind {
                 "remove one from the list",
             ),
             Follow => Limit::Fixed("one"),
-            History => {
-                Limit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
-            }
+            History => Limit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed"),
             Audit => Limit::Fixed("one million; the oldest is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
             Variant => count(
@@ -424,11 +422,7 @@ impl StoredKind {
                 "rules per namespace",
                 "combine rules with `*`",
             ),
-            Quota => count(
-                document::QUOTAS_MAX,
-                "quotas",
-                "reset one to the default values",
-            ),
+            Quota => count(document::QUOTAS_MAX, "quotas", "reset one to the default values"),
             Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
             ClientLimit => count(
                 crate::overload::LIMITS_MAX as usize,

@@ -81,7 +81,9 @@ impl Limit {
     pub(super) fn network(&self) -> Result<Option<Subnet>, &'static str> {
         let address = Some(&self.address).filter(|address| !address.is_empty());
         let network = address.map(|address| address.parse()).transpose();
-        network.map_err(|_wrong| "the address of a limit must be an IP address or a CIDR range such as 10.0.7.0/24")
+        network.map_err(
+            |_wrong| "the address of a limit must be an IP address or a CIDR range such as 10.0.7.0/24",
+        )
     }
 }
 

@@ -304,7 +304,9 @@ pub enum ProposalRefusal {
     #[error("the proposal needs more approvals")]
     NotApproved,
     /// Only who may publish the configs can approve.
-    #[error("you do not have write permission for all configs in this proposal: another user must approve it")]
+    #[error(
+        "you do not have write permission for all configs in this proposal: another user must approve it"
+    )]
     NoRight,
     /// Whoever has set the time may not publish any more.
     #[error("the user who scheduled this proposal does not have write permission for all of its configs")]

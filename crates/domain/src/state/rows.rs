@@ -99,9 +99,7 @@ pub(super) const ONLY: &[u8] = &[];
 /// A row that cannot be decoded: it was written by a newer version, or was damaged in a way that the database's
 /// checksums did not detect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "failed to decode a row of table {table} ({why}); this node may need a newer server version"
-)]
+#[error("failed to decode a row of table {table} ({why}); this node may need a newer server version")]
 pub struct RowError {
     /// Name of the table.
     pub table: &'static str,

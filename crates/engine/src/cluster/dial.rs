@@ -98,7 +98,9 @@ pub enum DialError {
         address: String,
     },
     /// TLS could not be established.
-    #[error("{address} does not accept TLS: configure a certificate on that node (RNACOS_GRPC_TLS_CERT_FILE)")]
+    #[error(
+        "{address} does not accept TLS: configure a certificate on that node (RNACOS_GRPC_TLS_CERT_FILE)"
+    )]
     Tls {
         /// The configured address.
         address: String,

@@ -230,7 +230,9 @@ impl Peer {
         let token = &self.credentials.token;
         let prefers = token.tls().is_some_and(|tls| !tls.is_required());
         let calls = prefers && arrival.in_clear_text && token.known().of(&self.address()).speaks_tls;
-        called.or_else(|| calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned()))
+        called.or_else(|| {
+            calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned())
+        })
     }
 
     /// Notifies of the next [`Peer::called`].

@@ -25,7 +25,9 @@ pub enum Refused {
     )]
     TokenUnset,
     /// The called node has a token, but the caller used none.
-    #[error("the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
+    #[error(
+        "the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+    )]
     TokenMissing,
     /// The caller's token differs.
     #[error("cluster token mismatch: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
@@ -37,9 +39,7 @@ pub enum Refused {
     #[error("the remote node requires TLS: set RNACOS_PEER_TLS=prefer or require on this node")]
     TlsNeeded,
     /// A reason that this version does not know.
-    #[error(
-        "unknown rejection code {0}: check that the node versions are compatible"
-    )]
+    #[error("unknown rejection code {0}: check that the node versions are compatible")]
     Unknown(u32),
 
     /// The called node supports other versions of the protocol.
@@ -94,7 +94,9 @@ pub enum Refused {
         address: String,
     },
     /// Another node answers at that address.
-    #[error("expected node {expected} at this address, found node {found}: the address was reused or is wrong")]
+    #[error(
+        "expected node {expected} at this address, found node {found}: the address was reused or is wrong"
+    )]
     OtherNode {
         /// The expected node.
         expected: NodeId,

@@ -217,7 +217,8 @@ impl ClusterToken {
 }
 
 fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Hmac<Sha256> {
-    let mut mac = Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
+    let mut mac =
+        Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);
     mac.update(challenge);
     // The lengths come first, so that different combinations never give the same bytes.

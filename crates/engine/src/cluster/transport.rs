@@ -85,10 +85,7 @@ impl Transport {
         let routes = self.0.routes.load();
         let Some(peer) = routes.peer(to) else {
             self.0.unknown.fetch_add(1, Ordering::Relaxed);
-            debug!(
-                to = to.0,
-                "dropped message to a node with an unknown address"
-            );
+            debug!(to = to.0, "dropped message to a node with an unknown address");
             return;
         };
         if weight_bytes(&message) > FORWARD_BYTES_MAX && matches!(message.body, Body::Forward(_)) {

@@ -77,7 +77,9 @@ impl Applier {
         if let Some(sender) = &self.work
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(work)
         {
-            panic!("more than {WORK_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit");
+            panic!(
+                "more than {WORK_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit"
+            );
         }
         // A closed queue means that the applier has failed, which it has already reported to the loop.
     }
@@ -293,21 +295,23 @@ impl Worker {
         let configuration = self.parts.state.configuration();
         let snapshots = self.parts.snapshots.clone();
         let events = self.parts.events.clone();
-        let spawned = std::thread::Builder::new().name("snapshot".into()).spawn(move || {
-            let made = match snapshots.make(&view, &configuration) {
-                Ok(meta) => Some(meta),
-                Err(error) => {
-                    tracing::error!(
-                        %error,
-                        "failed to write snapshot; will retry when one is needed"
-                    );
-                    None
-                }
-            };
-            // This comes before the report, since the core may request the next snapshot at once.
-            snapshotting.store(false, Ordering::Release);
-            drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
-        });
+        let spawned = std::thread::Builder::new()
+            .name("snapshot".into())
+            .spawn(move || {
+                let made = match snapshots.make(&view, &configuration) {
+                    Ok(meta) => Some(meta),
+                    Err(error) => {
+                        tracing::error!(
+                            %error,
+                            "failed to write snapshot; will retry when one is needed"
+                        );
+                        None
+                    }
+                };
+                // This comes before the report, since the core may request the next snapshot at once.
+                snapshotting.store(false, Ordering::Release);
+                drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
+            });
         if let Err(error) = spawned {
             tracing::error!(
                 %error,

@@ -761,7 +761,9 @@ impl Node {
             self.loader.stop();
         });
         if joined.await.is_err() {
-            tracing::error!("the log threads did not stop cleanly: the log will be checked at the next start");
+            tracing::error!(
+                "the log threads did not stop cleanly: the log will be checked at the next start"
+            );
         }
     }
 }

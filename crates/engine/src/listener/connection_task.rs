@@ -297,7 +297,11 @@ impl Future for ConnectionTask {
                     if error.is_io() {
                         debug!(remote = %this.line.remote, "connection error: {error}");
                     } else {
-                        this.server.complain(this.line.remote, "failed with an HTTP/2 protocol error", &error);
+                        this.server.complain(
+                            this.line.remote,
+                            "failed with an HTTP/2 protocol error",
+                            &error,
+                        );
                     }
                     return Poll::Ready(());
                 }

@@ -394,7 +394,11 @@ impl Server {
                 let accepted = self.take_backlog(&tcp, &mut arrivals).await;
                 while let Some(Arrival { remote, .. }) = arrivals.overdue(clock::now()) {
                     self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-                    self.complain(remote, "was rejected", &"too many clients are connecting at the same time");
+                    self.complain(
+                        remote,
+                        "was rejected",
+                        &"too many clients are connecting at the same time",
+                    );
                 }
                 let served = std::iter::from_fn(|| arrivals.next()).take(ACCEPTS_PER_TURN);
                 served.for_each(|arrival| self.begin(arrival));

@@ -196,7 +196,10 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let (at, position) = (watch.key as usize, watch.position as usize);
         let key = &mut self.keys[at];
         let back = key.watches.swap_remove(position);
-        assert!(back == Back::new(watcher, slot), "the listener index and the watcher are inconsistent");
+        assert!(
+            back == Back::new(watcher, slot),
+            "the listener index and the watcher are inconsistent"
+        );
         if let Some(moved) = key.watches.get(position) {
             self.watchers[moved.watcher as usize].watches[moved.slot as usize].position = watch.position;
         }

@@ -181,7 +181,10 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
             Some(_) => "RNACOS_SERVER_IDENTITY_VALUE",
             None => "RNACOS_SERVER_IDENTITY_KEY",
         };
-        sources.mistake(missing, "set both RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE");
+        sources.mistake(
+            missing,
+            "set both RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE",
+        );
     }
     let pair = header.zip(value);
     let is_known = pair.as_ref().is_some_and(|(header, value)| {

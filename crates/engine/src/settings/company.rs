@@ -63,7 +63,8 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let plain = oauth2::read(sources);
     let oidc = oidc::read(sources);
     if plain.is_some() && oidc.is_some() {
-        let expected = "conflicts with RNACOS_OIDC_ISSUER, which configures another provider: remove one of them";
+        let expected =
+            "conflicts with RNACOS_OIDC_ISSUER, which configures another provider: remove one of them";
         sources.mistake(oauth2::ENABLE, expected);
     }
     let company = Company {
@@ -72,8 +73,7 @@ pub(super) fn read(sources: &mut Sources) -> Company {
         with_passwords: sources.take(PASSWORD_LOGIN, value::boolean, || true),
     };
     if !company.with_passwords && !company.is_used() {
-        let expected =
-            "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/logins.md)";
+        let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/logins.md)";
         sources.mistake(PASSWORD_LOGIN, expected);
     }
     company
@@ -119,10 +119,8 @@ impl GroupRoles {
 
 /// `ROLE=GROUP;ROLE=GROUP`. Groups may have commas and equals signs.
 fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
-    let expected = || {
-        "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev"
-            .to_owned()
-    };
+    let expected =
+        || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
     let mut roles = GroupRoles::default();
     for entry in text.split(';').map(str::trim).filter(|entry| !entry.is_empty()) {
         let (role, group) = entry.split_once('=').ok_or_else(expected)?;

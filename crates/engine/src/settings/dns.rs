@@ -43,10 +43,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
-        sources.mistake(
-            "RNACOS_DNS_PORT",
-            "must differ from the HTTP and gRPC ports",
-        );
+        sources.mistake("RNACOS_DNS_PORT", "must differ from the HTTP and gRPC ports");
     }
     Some(Dns {
         address: SocketAddr::new(host, port),

@@ -164,10 +164,7 @@ fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathB
         [None, None] => None,
         [certificate, _] => {
             let missing = if certificate.is_some() { 1 } else { 0 };
-            let together = format!(
-                "set both {} and {}",
-                names[0], names[1]
-            );
+            let together = format!("set both {} and {}", names[0], names[1]);
             sources.mistake(names[missing], &together);
             None
         }

@@ -324,7 +324,9 @@ impl Sources {
                 let name = setting.name;
                 let value = self.flags.get(name).or_else(|| self.environment.get(name))?;
                 if value.contains("${") || value.contains("$(") {
-                    return Some(format!("{name}={value} contains a variable that was not expanded"));
+                    return Some(format!(
+                        "{name}={value} contains a variable that was not expanded"
+                    ));
                 }
                 let quotes = ['"', '\''];
                 let is_quoted = value.starts_with(quotes) || value.ends_with(quotes);

@@ -230,7 +230,9 @@ pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
         (!host.is_empty() && !host.contains(['/', '*', ' '])).then_some(text)
     };
     let origins: Option<_> = value.split(',').map(origin).collect();
-    origins.ok_or_else(|| "expected a comma-separated list of origins such as https://tools.example.com".to_owned())
+    origins.ok_or_else(|| {
+        "expected a comma-separated list of origins such as https://tools.example.com".to_owned()
+    })
 }
 
 /// A comma list of host names.

@@ -55,7 +55,8 @@ struct Group {
 
 impl Groups {
     pub(super) fn new(settings: &settings::Ldap) -> Result<Groups, SetUpError> {
-        let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a valid DN")));
+        let parsed =
+            |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a valid DN")));
         let base = settings.group_base.as_deref();
         let base = base.map(|text| parsed(text).map(|dn| (dn, text))).transpose()?;
         let named = settings.roles.groups().map(|(role, name)| {

@@ -101,7 +101,8 @@ impl Directory {
         };
         for filter in filters.into_iter().flatten() {
             let example = filter.replace("%s", "x");
-            parse_filter(&example).map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
+            parse_filter(&example)
+                .map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
         }
         Ok(Directory {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
@@ -246,8 +247,10 @@ impl Directory {
                 let groups = self.groups.of(connection, &entry).await?;
                 return Ok(self.login(&entry, &attributes, &groups));
             }
-            tracing::warn!("the password of {dn} is correct, but the entry does not match {filter} or the user has no \
-                 permission to read it");
+            tracing::warn!(
+                "the password of {dn} is correct, but the entry does not match {filter} or the user has no \
+                 permission to read it"
+            );
         }
         Ok(refused)
     }
@@ -302,7 +305,10 @@ impl Directory {
             .map_err(said)?;
         match bound.rc {
             0 => Ok(()),
-            _ => Err(format!("bind as RNACOS_LDAP_BIND_DN was rejected ({})", refusal(&bound))),
+            _ => Err(format!(
+                "bind as RNACOS_LDAP_BIND_DN was rejected ({})",
+                refusal(&bound)
+            )),
         }
     }
 

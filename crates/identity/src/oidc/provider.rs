@@ -109,9 +109,7 @@ impl Provider {
         };
         if let Some(wrong) = description.addresses().find(|url| !url.starts_with(scheme)) {
             let wrong = plain(wrong);
-            return Err(format!(
-                "provider endpoint {wrong} does not start with {scheme}"
-            ));
+            return Err(format!("provider endpoint {wrong} does not start with {scheme}"));
         }
         Ok(description)
     }
@@ -270,7 +268,9 @@ impl Description {
 
 /// The path of an address, with the query.
 fn target(url: &str) -> Outcome<String> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is not a valid URL", plain(url)))?;
+    let uri: Uri = url
+        .parse()
+        .map_err(|_| format!("{} is not a valid URL", plain(url)))?;
     Ok(uri
         .path_and_query()
         .map_or_else(|| "/".to_owned(), ToString::to_string))

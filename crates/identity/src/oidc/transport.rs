@@ -131,7 +131,9 @@ fn server(url: &str) -> Outcome<Url> {
 /// Host and port exactly as the address has them. Some providers make their issuer of the header `Host`, and accounts belong
 /// to the issuer as it is written in the settings, with or without a default port.
 fn host(url: &str) -> Outcome<String> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is not a valid URL", plain(url)))?;
+    let uri: Uri = url
+        .parse()
+        .map_err(|_| format!("{} is not a valid URL", plain(url)))?;
     let authority = uri.authority().map_or("", |authority| authority.as_str());
     Ok(authority.rsplit('@').next().unwrap_or_default().to_owned())
 }

@@ -137,7 +137,8 @@ impl Reader<'_> {
             let size = place.keep_newest(&sizes);
             if place.dropped > 0 {
                 let what = format!("oldest versions of {name} ({})", place.dropped);
-                self.hand(Left::because(what, "the config's history is too large")).await?;
+                self.hand(Left::because(what, "the config's history is too large"))
+                    .await?;
             }
             if bytes > BYTES_AT_ONCE {
                 self.finish(&mut waiting, &mut wanted).await?;

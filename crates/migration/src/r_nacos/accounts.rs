@@ -37,7 +37,9 @@ impl Accounts {
             let Some(hash) = hash.filter(|_| user.is_enabled) else {
                 let why = match (user.is_enabled, &user.source) {
                     (false, _) => "the user is disabled",
-                    (true, Some(source)) if !source.is_empty() => "external account: the password is managed by another system",
+                    (true, Some(source)) if !source.is_empty() => {
+                        "external account: the password is managed by another system"
+                    }
                     (true, _) => "the password hash is missing",
                 };
                 each(Left::because(what(), why))?;
@@ -81,7 +83,9 @@ impl Accounts {
             return Err("unknown role");
         };
         if self.lacks_scopes {
-            return Err("the file does not specify which namespaces the user can access; assign a role to the user");
+            return Err(
+                "the file does not specify which namespaces the user can access; assign a role to the user",
+            );
         }
         let permission = |role: &str, namespace: &str| Permission {
             role: role.to_owned(),
@@ -90,7 +94,9 @@ impl Accounts {
         };
         match self.scope_of(user) {
             Scope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
-            Scope::Some(namespaces) if namespaces.is_empty() => Err("the user has no access to any namespace"),
+            Scope::Some(namespaces) if namespaces.is_empty() => {
+                Err("the user has no access to any namespace")
+            }
             Scope::Some(namespaces) => {
                 let role = format!("{shared}-{}", user.name);
                 let permissions = namespaces.iter().map(|id| permission(&role, id)).collect();

@@ -27,7 +27,10 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     let mut streamed = match transport.stream(BACKUP, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(answer) => {
-            let why = format!("cannot download from r-nacos; it gives no backup: {}", answer.text());
+            let why = format!(
+                "cannot download from r-nacos; it gives no backup: {}",
+                answer.text()
+            );
             return Err(ClientError::Refused(why));
         }
     };

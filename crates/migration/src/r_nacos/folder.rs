@@ -36,7 +36,9 @@ pub(super) fn read_stopped(folder: &Path, each: Each<'_>) -> Result<()> {
     if let Some(newest) = index.snapshots.last() {
         let file = folder.join(format!("snapshot_{}", newest.id));
         let mut found = messages(&file, 0)?;
-        let head = found.next().ok_or_else(|| broken(&file, &"the file is empty"))??;
+        let head = found
+            .next()
+            .ok_or_else(|| broken(&file, &"the file is empty"))??;
         let head = SnapshotHeader::decode(&*head).map_err(|error| broken(&file, &error))?;
         last = head.last_index;
         for record in found {

@@ -17,8 +17,9 @@ pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 /// # Errors
 /// The file is of another kind, or is damaged.
 pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
-    let broken =
-        |why: &dyn std::fmt::Display| SourceError::Unreadable(format!("the transfer file is corrupted: {why}"));
+    let broken = |why: &dyn std::fmt::Display| {
+        SourceError::Unreadable(format!("the transfer file is corrupted: {why}"))
+    };
     let mut magic = [0; MAGIC.len()];
     let begun = file.read_exact(&mut magic);
     if begun.is_err() || magic != *MAGIC {
@@ -26,7 +27,9 @@ pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
         return Err(SourceError::Unreadable(why.to_owned()));
     }
     let mut messages = frames(file).map(|message| message.map_err(|error| broken(&error)));
-    let header = messages.next().ok_or_else(|| broken(&"the header is missing"))??;
+    let header = messages
+        .next()
+        .ok_or_else(|| broken(&"the header is missing"))??;
     let header = TransferHeader::decode(&*header).map_err(|error| broken(&error))?;
     let tables: HashMap<_, _> = header
         .tables

@@ -24,8 +24,7 @@ const INSTANCES: &str = "T_NAMING_INSTANCE";
 const MADE: &str = "2";
 
 /// Why an empty namespace is left out.
-const NEEDS_CONTENT: &str =
-    "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
+const NEEDS_CONTENT: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
      r-nacos";
 
 /// What became of an item.
@@ -152,10 +151,7 @@ impl<W: Write> TransferWriter<W> {
                         allowed,
                         ..User::default()
                     };
-                    let lost = self
-                        .grants
-                        .has_own_roles(&user)
-                        .then_some("its role names");
+                    let lost = self.grants.has_own_roles(&user).then_some("its role names");
                     self.record(USERS, user.into_bytes(), row.encode_to_vec())?;
                     Written::Without(lost.into_iter().collect())
                 }

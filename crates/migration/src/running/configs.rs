@@ -28,7 +28,8 @@ impl Reader<'_> {
             0 => Ok(()),
             count => {
                 let what = format!("gray versions without a stable version in {id} ({count})");
-                self.hand(Left::because(what, "not listed by the source's API")).await
+                self.hand(Left::because(what, "not listed by the source's API"))
+                    .await
             }
         }
     }

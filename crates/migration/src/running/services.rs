@@ -67,8 +67,11 @@ impl Reader<'_> {
                     address::join(&it.ip, &it.port),
                     it.cluster
                 );
-                self.hand(Left::because(what, "an instance address can belong to only one cluster"))
-                    .await?;
+                self.hand(Left::because(
+                    what,
+                    "an instance address can belong to only one cluster",
+                ))
+                .await?;
             }
         }
         Ok(())

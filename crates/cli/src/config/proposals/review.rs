@@ -85,7 +85,9 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     text.push_str(&attributes(proposed));
     text.push_str(&from(&proposed["live"]));
     if let Some(id) = proposed["earlier"]["id"].as_u64() {
-        text.push_str(&format!("\ndiff against proposal {id}, which is scheduled earlier:\n"));
+        text.push_str(&format!(
+            "\ndiff against proposal {id}, which is scheduled earlier:\n"
+        ));
         text.push_str(&from(&proposed["earlier"]["content"]));
     }
     text

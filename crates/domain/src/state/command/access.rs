@@ -260,9 +260,7 @@ fn secret(text: String) -> Result<Box<str>, CommandError> {
 /// Names are parts of table keys, where a zero byte is the separator, so they must not contain one.
 fn name(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
-        return Err(CommandError::Malformed(
-            "invalid user, role or resource name",
-        ));
+        return Err(CommandError::Malformed("invalid user, role or resource name"));
     }
     Ok(text.into())
 }

@@ -39,7 +39,9 @@ pub(super) fn from_wire(change: wire::EarlierChange) -> Result<EarlierChange, Co
         _ => return Err(CommandError::Malformed("unknown type of earlier change")),
     };
     if std::str::from_utf8(&change.content).is_err() {
-        return Err(CommandError::Malformed("the content of an earlier change is not valid UTF-8"));
+        return Err(CommandError::Malformed(
+            "the content of an earlier change is not valid UTF-8",
+        ));
     }
     Ok(EarlierChange {
         operation,

@@ -198,7 +198,9 @@ fn copy_to_wire((service, endpoint, copy): &(ServiceKey, Endpoint, Option<Regist
 fn copy_from_wire(
     copy: wire::FollowCopy,
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
-    let place = copy.place.ok_or(CommandError::Malformed("an instance copy has no location"))?;
+    let place = copy
+        .place
+        .ok_or(CommandError::Malformed("an instance copy has no location"))?;
     let (service, endpoint) = place_from_wire(place)?;
     let copy = copy.instance.map(|instance| instance_from_wire(Some(instance)));
     Ok((service, endpoint, copy.transpose()?))

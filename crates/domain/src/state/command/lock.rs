@@ -103,9 +103,7 @@ fn key_from_wire(key: Option<wire::LockKey>) -> Result<LockKey, CommandError> {
 /// Names are parts of table keys, where a zero byte is the separator, so they must not contain one.
 fn name(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
-        return Err(CommandError::Malformed(
-            "invalid lock name or owner",
-        ));
+        return Err(CommandError::Malformed("invalid lock name or owner"));
     }
     Ok(text.into())
 }

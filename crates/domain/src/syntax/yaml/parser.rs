@@ -193,11 +193,7 @@ impl<'a> Parser<'a> {
                 }
             }
             (Token::BlockEnd, _) => Ok(()),
-            (other, place) => Err(misplaced(
-                other,
-                place,
-                "a list item starting with `-`",
-            )),
+            (other, place) => Err(misplaced(other, place, "a list item starting with `-`")),
         }
     }
 

@@ -533,9 +533,7 @@ impl<'a> Scanner<'a> {
         let next = self.char(0);
         let may_follow = is_blank(next) || matches!(next, '?' | ':' | ',' | ']' | '}' | '%' | '@' | '`');
         if name.begin == name.end || !may_follow {
-            return Err(self.fault(format!(
-                "`{indicator}` starts an anchor name: quote the value"
-            )));
+            return Err(self.fault(format!("`{indicator}` starts an anchor name: quote the value")));
         }
         let token = if indicator == '*' {
             Token::Alias(name)

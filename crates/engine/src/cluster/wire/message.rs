@@ -253,9 +253,7 @@ fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, Deco
         tail = tail.split_off(length);
     }
     if entries.len() != append.entry_count as usize {
-        return Err(DecodeError::Malformed(
-            "entry count mismatch in append message",
-        ));
+        return Err(DecodeError::Malformed("entry count mismatch in append message"));
     }
     Ok(Append {
         previous,

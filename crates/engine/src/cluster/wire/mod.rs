@@ -152,11 +152,13 @@ fn check_size(head: &[u8]) -> Result<(), DecodeError> {
             continue;
         }
         let length = usize::try_from(decode_varint(&mut rest)?).unwrap_or(usize::MAX);
-        let (body, after) = rest
-            .split_at_checked(length)
-            .ok_or(DecodeError::Malformed("the message body is longer than the header that contains it"))?;
+        let (body, after) = rest.split_at_checked(length).ok_or(DecodeError::Malformed(
+            "the message body is longer than the header that contains it",
+        ))?;
         if number != FORWARD && body.len() > HEAD_BYTES_MAX {
-            return Err(DecodeError::Malformed("the message header exceeds the size limit"));
+            return Err(DecodeError::Malformed(
+                "the message header exceeds the size limit",
+            ));
         }
         check_count(body)?;
         rest = after;
@@ -171,9 +173,7 @@ fn check_count(mut body: &[u8]) -> Result<(), DecodeError> {
         skip_field(kind, number, &mut body, DecodeContext::default())?;
         values += 1;
         if values > VALUES_MAX {
-            return Err(DecodeError::Malformed(
-                "too many values in one message",
-            ));
+            return Err(DecodeError::Malformed("too many values in one message"));
         }
     }
     Ok(())

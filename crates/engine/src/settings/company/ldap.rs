@@ -266,7 +266,8 @@ fn login(sources: &mut Sources, texts: &Texts, user_base: &str) -> Option<LdapLo
             })
         }
         (Some(_), None) => {
-            let expected = format!("{BIND_DN} requires a password, in this setting or in {BIND_PASSWORD_FILE}");
+            let expected =
+                format!("{BIND_DN} requires a password, in this setting or in {BIND_PASSWORD_FILE}");
             sources.mistake(BIND_PASSWORD, &expected);
             None
         }
@@ -285,10 +286,7 @@ fn group_filter(sources: &mut Sources, texts: &Texts) -> Option<String> {
         filter_with_name,
     );
     if texts.group_base.is_none() {
-        sources.mistake(
-            GROUP_BASE_DN,
-            "required when RNACOS_LDAP_GROUP_FILTER is set",
-        );
+        sources.mistake(GROUP_BASE_DN, "required when RNACOS_LDAP_GROUP_FILTER is set");
     }
     filter
 }
@@ -366,7 +364,9 @@ fn filter_with_name(text: &str) -> value::Parsed<String> {
     let opened = text.matches('(').count();
     let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();
     if !is_filter || !text.contains("=%s") {
-        return Err("expected a filter in parentheses with %s in place of the name, such as (uid=%s)".to_owned());
+        return Err(
+            "expected a filter in parentheses with %s in place of the name, such as (uid=%s)".to_owned(),
+        );
     }
     Ok(text.to_owned())
 }

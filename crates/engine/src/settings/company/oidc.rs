@@ -161,10 +161,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         (REDIRECT_URL, sources.has(REDIRECT_URL)),
     ] {
         if !is_given {
-            sources.mistake(
-                name,
-                &format!("required when {given} is set"),
-            );
+            sources.mistake(name, &format!("required when {given} is set"));
         }
     }
     Some(Oidc {
@@ -202,10 +199,7 @@ pub(super) fn address(text: &str) -> value::Parsed<String> {
 
 /// An address of this server that the provider may send people to.
 pub(super) fn callback(text: &str) -> value::Parsed<String> {
-    let expected = format!(
-        "expected a URL of this server that ends with {}",
-        CALLBACKS[0]
-    );
+    let expected = format!("expected a URL of this server that ends with {}", CALLBACKS[0]);
     let url = address(text).map_err(|_| expected.clone())?;
     if CALLBACKS.iter().any(|path| url.ends_with(path)) {
         Ok(url)
