@@ -48,7 +48,7 @@ def names(world: World) -> None:
     same(node.dig("nacos", "NS").data, ["10-0-0-1.addr.nacos."])
     assert "Transfer failed" in node.dig("nacos", "AXFR").text
     same(node.dig("pay.nacos", "+edns=1", "+noednsnegotiation").code, "BADVERS")
-    assert "node 1 answers DNS: *.nacos at 10.0.0.1:5353, for namespaces public, dev\n" in node.status()
+    assert "node 1 serves DNS: *.nacos at 10.0.0.1:5353, for namespaces public, dev\n" in node.status()
 
 
 def records_over_ipv6(world: World) -> None:
@@ -139,7 +139,7 @@ def logins_close_the_zone(world: World) -> None:
     node.must("PUT", "/v3/console/rnacos/access/required", required="true", force="true")
     for name in ("orders.nacos", "other.nacos", "default_group.nacos"):
         same(node.dig(name).result, ("REFUSED", NOTHING))
-    assert "for no namespace, because applications need logins" in node.status()
+    assert "for no namespace, because client authentication is required" in node.status()
     node.end()
     node.settings["RNACOS_DNS_NAMESPACES"] = "public"
     node.start()

@@ -187,7 +187,7 @@ def run(binary: Path, folder: Path, built: Path) -> None:
                 assert web.roles_after_login(node, user) == roles, user
             (folder / "secret").write_text("a wrong one")
             assert web.log_in(node, "ann") == "silent"
-            node.until_logged("refuses the client id or the secret")
+            node.until_logged("rejected this server's client ID or client secret")
             (folder / "secret").write_text(SECRET)
             node.hides(SECRET, "a wrong one")
         print(f"Keycloak {VERSION}, as in the manual: people log in, and the log names a wrong secret")

@@ -36,7 +36,7 @@ class RoundTrip:
         """Runs an import or an export, and lets both sides diverge afterwards."""
         self.workload.separate(False)
         said = self.rnacos(*words)
-        must(" equal" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
+        must(" unchanged" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
         self.workload.separate(True)
         time.sleep(self.step_s)
         return said
@@ -70,7 +70,7 @@ class RoundTrip:
     def finish(self) -> None:
         self.rnacos("follow", "status")
         wait("follow finish", lambda: self.rnacos("follow", "finish").code == 0, within=240, pause=1)
-        wait("the end of following", lambda: self.rnacos("follow", "status").out.startswith("no other registry"))
+        wait("the end of following", lambda: self.rnacos("follow", "status").out.startswith("not syncing with"))
 
     def run(self, database: list[str], kill_nacos: Callable[[], None]) -> str:
         self.fill()

@@ -30,7 +30,7 @@ windows() {
   prepare_wine
   local rnacos=(wine rnacos.exe)
   survives 'Windows, with Ctrl-C' "${rnacos[@]}"
-  grep -q 'power cuts were not tested' "$scratch/log"
+  grep -q 'recovery from power loss is untested' "$scratch/log"
 
   # Instances are kept in a file that is replaced while it is open.
   start "${rnacos[@]}"
@@ -43,9 +43,9 @@ windows() {
   echo 'ok  Windows: one server for a folder and a port, and no cluster'
 
   for name in a:b CON nul.txt App.yaml; do publish shop "$name" other; done
-  refuses 'does not tell its name' "${rnacos[@]}" config pull configs
+  refuses 'its file name collides with' "${rnacos[@]}" config pull configs
   [ "$(find configs -type f -not -name '.*' | wc -l)" = 1 ]
-  "${rnacos[@]}" config push configs --dry-run | grep -q ' 0 new, 0 changed, 0 deleted, 1 equal'
+  "${rnacos[@]}" config push configs --dry-run | grep -q ' 0 new, 0 changed, 0 deleted, 1 unchanged'
   echo 'ok  Windows: config pull'
 
   # A backup gets its name while it is open. `user` talks to the server through files.

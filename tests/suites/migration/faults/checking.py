@@ -79,7 +79,7 @@ def standstill(scene: Scene) -> Case:
     yield
     yield
     until("the metric shows the standstill", lambda: metric(scene, name) >= 5)
-    until("the status shows it", lambda: bool(lines(scene.rnacos("follow", "status"), "stands still")))
+    until("the status shows it", lambda: bool(lines(scene.rnacos("follow", "status"), "sync stalled")))
     must(scene.here.served(scene.namespace, "standing") == {1: 1}, "a copy was removed while Nacos did not answer")
     scene.relay.is_open.set()
     until("the follower stands still", lambda: metric(scene, name), 0)

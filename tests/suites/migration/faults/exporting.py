@@ -130,7 +130,7 @@ def form_too_large(scene: Scene) -> Case:
     if named.startswith("+"):
         until("the config is at Nacos", lambda: scene.there.get("long.txt") == content)
     else:
-        must("large" in named and "&#39;" not in named, f"the export does not say that it is too large: {named}")
+        must("size limit" in named and "&#39;" not in named, f"the export does not say that it is too large: {named}")
 
 
 STEPS = [export, export]

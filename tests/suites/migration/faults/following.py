@@ -116,7 +116,7 @@ def settings_while_following(scene: Scene) -> Case:
         if scene.here.settings("protected").get("protectThreshold") == 0.5:
             return True
         time.sleep(5)
-        return bool(lines(scene.rnacos("follow", "status"), "settings of services"))
+        return bool(lines(scene.rnacos("follow", "status"), "service settings"))
 
     until("the threshold is copied or named", is_copied_or_named, True, SELDOM_WITHIN_S)
 
@@ -161,7 +161,7 @@ def namespace_comes_and_goes(scene: Scene) -> Case:
 def no_refused_login(scene: Scene) -> Case:
     """The login for Nacos is not tried at rnacos."""
     yield
-    refused = [line for line in scene.cluster.node.log.read_text().splitlines() if "a login was refused" in line]
+    refused = [line for line in scene.cluster.node.log.read_text().splitlines() if "login failed" in line]
     must(not refused, f"the audit log has {refused}")
 
 

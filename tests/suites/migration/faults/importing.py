@@ -99,7 +99,7 @@ def beta_without_formal(scene: Scene) -> Case:
     scene.there.put("only-beta", "beta", beta="127.0.0.9")
     yield
     said = yield
-    is_told = re.search(r"beta.* (without|no) .*(formal|content|config)", said.out)
+    is_told = re.search(r"beta.* (without|no) .*(stable version|content|config)", said.out)
     must(scene.here.has_beta("only-beta") or bool(is_told), f"the variant is lost without a line: {said}")
 
 

@@ -59,7 +59,7 @@ def run(ready, scratch, options):
             key = key or case.key()
             cluster.publish(key.data_id, key.group, "old")
             case.client("a", node=number).listen(key)
-        everyone = f"{len(ready)} of {len(ready)} clients that listen have it"
+        everyone = f"listeners with the new version: {len(ready)} of {len(ready)}"
         wait_listening(cluster, key, len(ready), ALL_WITHIN * options.patience)
         code, said = put(options, cluster, key, "new", ALL_WITHIN)
         print(f"all listen: {said.strip()}")
@@ -70,13 +70,13 @@ def run(ready, scratch, options):
             process.thaw()
             print(f"{sdk.name} is paused: {said.strip()}")
             equal(code, 1, f"exit code while {sdk.name} is paused, {said!r}")
-            check(f"{len(ready) - 1} of {len(ready)} clients that listen have it" in said, said)
+            check(f"listeners with the new version: {len(ready) - 1} of {len(ready)}" in said, said)
             named = re.findall(r"connection \d+_127\.0\.0\.1_(\d+)", said)
             if named:
                 equal([int(port) in process.ports(local=True) for port in named], [True], f"who is named: {said!r}")
             else:
                 # A long poll has no id, and ends when it is answered.
-                check(sdk.http and said.count("(it no longer listens)") == 1, said)
+                check(sdk.http and said.count("(no longer listening)") == 1, said)
             wait_listening(cluster, key, len(ready), ALL_WITHIN * options.patience)
             code, said = put(options, cluster, key, f"after {sdk.name} was paused", ALL_WITHIN)
             check(code == 0 and everyone in said, f"after {sdk.name} was paused: exit code {code}, {said!r}")

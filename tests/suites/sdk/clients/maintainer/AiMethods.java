@@ -21,7 +21,7 @@ final class AiMethods {
             List<Method> overloads = Arrays.stream(methods).filter(method -> method.getName().equals(name)).toList();
             report.method(area + "." + name, () -> {
                 for (Method method : overloads) {
-                    Report.refused(501, "this part of the AI registry", () -> call(method, service));
+                    Report.refused(501, "this AI registry API is not supported", () -> call(method, service));
                 }
             });
         }
