@@ -175,14 +175,14 @@ mod tests {
         gone.add("1_10.0.0.1_7", "10.0.0.1", s(26), s(0));
         assert_eq!(
             gone.line().as_deref(),
-            Some(r#"1_10.0.0.1_7 of "10.0.0.1" (silent 26 s, stuck 0 s)"#)
+            Some(r#"1_10.0.0.1_7 from "10.0.0.1" (no message for 26 s, send queue blocked for 0 s)"#)
         );
         for number in 0..9_999 {
             gone.add(&number.to_string(), "forged\nline", s(1), s(300));
         }
         let line = gone.line().expect("somebody is gone");
         assert!(
-            line.ends_with(r#"1 of "forged\nline" (silent 1 s, stuck 300 s), and 9997 others"#),
+            line.ends_with(r#"1 from "forged\nline" (no message for 1 s, send queue blocked for 300 s), and 9997 more"#),
             "{line}"
         );
         assert!(line.len() < 300 && gone.count == 10_000);

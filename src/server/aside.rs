@@ -55,6 +55,6 @@ mod tests {
         std::fs::write(dir.path().join("aside/000002-cut"), [0; 40]).expect("a file");
         std::fs::write(dir.path().join("FORMAT"), [0; 7]).expect("a file");
         assert_eq!(bytes(dir.path()), 340);
-        assert!(sentence(5 << 20).starts_with("5 MiB lie in aside/"));
+        assert!(sentence(5 << 20).starts_with("aside/ in the data directory contains 5 MiB"));
     }
 }

@@ -71,9 +71,9 @@ mod tests {
 
     #[test]
     fn what_does_not_fit_is_named() {
-        assert!(warned(GIB, GIB, usize::MAX).contains("2044 MiB of memory, and it has 1024 MiB"));
+        assert!(warned(GIB, GIB, usize::MAX).contains("2044 MiB of memory, but it has only 1024 MiB"));
         assert!(warned(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
-        assert!(warned(8 * GIB, 64 * GIB, 20_000).contains("allows 20000 gRPC connections"));
-        assert!(warned(8 * GIB, 8 * GIB, 3_000).contains("allows 3000 gRPC connections"));
+        assert!(warned(8 * GIB, 64 * GIB, 20_000).contains("allows only 20000 of 90294 gRPC connections"));
+        assert!(warned(8 * GIB, 8 * GIB, 3_000).contains("allows only 3000 of 90294 gRPC connections"));
     }
 }

@@ -163,7 +163,7 @@ async fn without_an_administrator_applications_and_their_logins_go_on() {
         .post("/nacos/v1/auth/users/admin", "password=long-enough")
         .await;
     assert!(
-        begin.status == 400 && begin.body.contains("set-up code"),
+        begin.status == 400 && begin.body.contains("setup code"),
         "{begin:?}"
     );
     door.close().await;
@@ -423,7 +423,7 @@ async fn an_administrator_turns_logins_on_for_all_nodes() {
     };
     let refused = turn("required=true").await;
     assert!(
-        refused.status == 400 && refused.body.contains("would have been refused"),
+        refused.status == 400 && refused.body.contains("would have been rejected"),
         "{refused:?}"
     );
     assert_eq!(turn("required=true&force=true").await.status, 200);
@@ -588,7 +588,7 @@ async fn users_are_managed_on_the_machine_of_a_node() {
         user: user.to_owned(),
         hash: hash(),
     };
-    let refusal = "there is no user nobody; administrators: nacos";
+    let refusal = "user nobody not found; administrators: nacos";
     assert_eq!(ask(reset("nobody")).await, Came::Refused(refusal.to_owned()));
     assert!(matches!(ask(reset("nacos")).await, Came::Done(_)));
     let user = "ann".to_owned();

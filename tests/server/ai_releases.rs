@@ -372,7 +372,7 @@ async fn no_route_leaves_a_server_with_a_part_of_its_versions() {
         200
     );
     let refused = admin.release("PUT", "mcp", "5", "10.0.0.5", &second).await;
-    assert!(refused.body.contains("at a given time"), "{refused:?}");
+    assert!(refused.body.contains("is already scheduled"), "{refused:?}");
 
     let renamed =
         json!({"id": server["id"], "name": "other", "protocol": "stdio", "versionDetail": {"version": "2"}});
@@ -401,7 +401,7 @@ async fn an_open_area_takes_no_proposals_and_an_older_cluster_offers_no_routes()
     let refused = stranger
         .release("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
         .await;
-    assert!(refused.body.contains("proposals need a login"), "{refused:?}");
+    assert!(refused.body.contains("proposals require a login"), "{refused:?}");
     let offered = stranger
         .data("GET", "/nacos/v3/client/ai/capabilities", &[])
         .await;

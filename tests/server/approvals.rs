@@ -692,7 +692,7 @@ async fn a_cluster_with_older_nodes_says_that_it_cannot_do_this_yet() {
     let rule = way("", "PUT", "/v3/console/rnacos/approvals", rule);
     for way in [open, rule] {
         let answer = send(&door, "x-none: 1", &way).await;
-        let says = "need feature level 3: it is reached when every node of the cluster runs this version";
+        let says = "need feature level 3, which is enabled once every node of the cluster runs this version";
         assert!(
             answer.status == 503 && answer.body.contains(says),
             "{}: {answer:?}",

@@ -426,7 +426,7 @@ async fn where_people_use_the_provider_passwords_are_for_applications() {
     let list = format!("/v3/console/core/namespace/list?accessToken={shop}");
     let refused = door.get(&list).await;
     assert!(
-        refused.status == 403 && refused.body.contains("only for applications"),
+        refused.status == 403 && refused.body.contains("for applications only"),
         "{refused:?}"
     );
     let in_console = async |user: &str| {

@@ -232,9 +232,9 @@ async fn what_cannot_be_read_is_told_and_changes_nothing() {
         (b"dataId=kept&group=g&content=%4", "two hexadecimal digits"),
         (b"dataId=kept&group=g&content=%zz", "two hexadecimal digits"),
         (b"%+1=kept", "two hexadecimal digits"),
-        (b"dataId=%ff%fe", "not UTF-8"),
-        (b"dataId=kept&group=g&%c3=1", "not UTF-8"),
-        (b"dataId=kept&group=g&content=\xff\xfe", "not UTF-8"),
+        (b"dataId=%ff%fe", "not valid UTF-8"),
+        (b"dataId=kept&group=g&%c3=1", "not valid UTF-8"),
+        (b"dataId=kept&group=g&content=\xff\xfe", "not valid UTF-8"),
         (many.as_bytes(), "more than 10000 parameters"),
     ];
     for row in rows() {

@@ -187,7 +187,7 @@ async fn a_name_with_a_password_here_is_only_checked_here() {
     // `ann` is another name, but nobody may be taken for `Ann`.
     let refused = log_in(&door, "ann", "theirs").await;
     assert!(
-        refused.status == 403 && refused.body.contains("another user has the name"),
+        refused.status == 403 && refused.body.contains("another user has the same name"),
         "{refused:?}"
     );
     assert_eq!(users(&door, &admin).await.len(), 2);
@@ -219,7 +219,7 @@ async fn a_name_with_a_password_here_is_only_checked_here() {
         &admin,
     )
     .await;
-    assert!(last.body.contains("the last administrator stays"), "{last:?}");
+    assert!(last.body.contains("cannot remove the last administrator"), "{last:?}");
     door.close().await;
 }
 
@@ -259,7 +259,7 @@ async fn unknown_and_locked_people_stay_outside() {
     )
     .await;
     assert!(
-        own.status == 400 && own.body.contains("change the password there"),
+        own.status == 400 && own.body.contains("change the password at your identity provider"),
         "{own:?}"
     );
     let delete =

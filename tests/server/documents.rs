@@ -128,7 +128,7 @@ async fn a_value_that_cannot_be_read_is_an_error_until_it_is_replaced() {
     ] {
         let answer = send(&door, method, target).await;
         assert!(
-            answer.body.contains("cannot be read") && !answer.body.contains("hunter2"),
+            answer.body.contains("is invalid: set it again") && !answer.body.contains("hunter2"),
             "{target}: {answer:?}"
         );
     }

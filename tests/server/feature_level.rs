@@ -72,15 +72,15 @@ async fn the_level_rises_with_the_last_member_and_the_old_version_cannot_come_ba
     let refused = old.try_start().await.err().expect("it is too old");
     let sentence = format!("{refused:#}");
     assert!(
-        sentence.contains(&format!("has reached feature level {NEW}"))
-            && sentence.contains(&format!("knows levels up to {OLD}")),
+        sentence.contains(&format!("is at feature level {NEW}"))
+            && sentence.contains(&format!("supports levels up to {OLD}")),
         "{sentence}"
     );
     let stranger = Node::fresh(4).tuned(version(OLD)).joining(cluster.door());
     let refused = stranger.try_start().await.err().expect("it is too old");
     let sentence = format!("{refused:#}");
     assert!(
-        sentence.contains(&format!("has reached feature level {NEW}"))
+        sentence.contains(&format!("is at feature level {NEW}"))
             && sentence.contains(&format!("levels up to {OLD}")),
         "{sentence}"
     );

@@ -143,7 +143,7 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
     let form = format!("url={}", nacos.url);
     until("the other cluster is refused", async || {
         let refused = other.post(ROUTE, &form).await;
-        refused.status == 400 && refused.body.contains("follows that registry already")
+        refused.status == 400 && refused.body.contains("is already syncing with that registry")
     })
     .await;
     other.close().await;
@@ -151,7 +151,7 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
     request(&door, "PUT", &format!("{ROUTE}?action=pause")).await;
     let finish = format!("DELETE {ROUTE} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     let refused = door.raw(&finish).await.body;
-    assert!(refused.contains("it is paused"), "{refused}");
+    assert!(refused.contains("sync: paused"), "{refused}");
     request(&door, "PUT", &format!("{ROUTE}?action=resume")).await;
     request(&door, "DELETE", ROUTE).await;
     until("nothing is followed", async || status(&door).await.is_null()).await;

@@ -216,11 +216,11 @@ async fn what_is_no_request_is_refused_in_words() {
             400,
             "%22",
         ),
-        ("nonsense\r\n\r\n".to_owned(), 400, "not an HTTP request"),
+        ("nonsense\r\n\r\n".to_owned(), 400, "malformed HTTP request"),
         (
             format!("GET {CONFIGS} HTTP/1.1\r\nhost x\r\n\r\n"),
             400,
-            "not an HTTP request",
+            "malformed HTTP request",
         ),
         (
             format!("GET /{} HTTP/1.1\r\nhost: x\r\n\r\n", "a".repeat(70_000)),
@@ -272,7 +272,7 @@ async fn other_paths_and_methods_are_told() {
         (ai.status, ai.body.as_str()),
         (
             501,
-            r#"{"code":501,"message":"this server does not have this part of the AI registry","data":null}"#
+            r#"{"code":501,"message":"this AI registry API is not supported by this server","data":null}"#
         )
     );
     let naming = door.get("/nacos/v1/ns/nosuch").await;
@@ -414,7 +414,7 @@ async fn every_route_survives_nonsense() {
                 .await;
             assert!(answer.status < 600, "{method} {}?{text}", route.path);
             assert!(
-                !answer.head.contains('\0') && !answer.body.contains("failed on this request"),
+                !answer.head.contains('\0') && !answer.body.contains("internal server error"),
                 "{answer:?}"
             );
         }

@@ -209,11 +209,11 @@ async fn the_end_of_each_certificate_is_announced() {
         })
         .await;
         assert_eq!(
-            members.matches("the certificate CN=server").count(),
+            members.matches("certificate CN=server").count(),
             notices,
             "{members}"
         );
-        assert_eq!(members.contains("has ended"), days < 0, "{members}");
+        assert_eq!(members.contains("has expired"), days < 0, "{members}");
         door.close().await;
     }
 }
@@ -259,16 +259,16 @@ async fn a_renewed_certificate_is_for_new_connections() {
 
 #[test]
 fn files_of_no_use_are_explained() {
-    let protected = "protected by a password";
+    let protected = "password-protected";
     for (certificate, key, expected) in [
         ("first.cert.pem", "protected.key.pem", protected),
         ("first.cert.pem", "protected-old.key.pem", protected),
-        ("first.cert.pem", "second.key.pem", "do not belong together"),
-        ("first.key.pem", "first.cert.pem", "mixed up"),
+        ("first.cert.pem", "second.key.pem", "does not match the private key"),
+        ("first.key.pem", "first.cert.pem", "are the files swapped"),
         (
             "first.cert.pem",
             "first.cert.pem",
-            "holds no private key but a certificate",
+            "contains a certificate instead of a private key",
         ),
         ("first.cert.pem", "missing.pem", "No such file"),
     ] {

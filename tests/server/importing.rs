@@ -157,7 +157,7 @@ async fn one_import_runs_at_a_time_and_can_be_cancelled() {
     let second = door.post(JOB, &from).await;
     assert_eq!(second.status, 400);
     assert!(
-        second.body.contains("an import is running already"),
+        second.body.contains("an import is already running"),
         "{}",
         second.body
     );
@@ -239,7 +239,7 @@ async fn a_transfer_file_is_uploaded() {
     let other = upload(b"PK").await;
     assert_eq!(
         other["report"]["brokenOff"],
-        "this is not a transfer file of r-nacos"
+        "not an r-nacos transfer file"
     );
     door.close().await;
 }

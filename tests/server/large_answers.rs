@@ -253,7 +253,7 @@ async fn operators_learn_of_a_list_before_it_outgrows_an_sdk() {
         let metric = r#"rnacos_naming_wide_list_bytes{namespace="public",service="g@@wide"} 3"#;
         assert_eq!(metrics.contains(metric), is_wide);
         let members = server.get("/nacos/v3/console/rnacos/members").await.body;
-        assert_eq!(members.contains("the list of the service g@@wide"), is_wide);
+        assert_eq!(members.contains("the instance list of service g@@wide"), is_wide);
     }
     server.close().await;
 }

@@ -131,7 +131,7 @@ async fn certificates_are_brought_in_node_by_node() {
         .await
         .err();
     let refusal = refusal.expect("it joins nobody in clear text");
-    assert!(refusal.contains("does not answer in TLS"), "{refusal}");
+    assert!(refusal.contains("does not accept TLS"), "{refusal}");
     let with = Node::joining("2", &without)
         .start(&in_tls(&files, "prefer"))
         .await;

@@ -84,7 +84,7 @@ async fn whoever_sets_a_rule_sees_what_it_means() {
     let missing = admin
         .ask("PUT", &format!("{RULES}?namespaceId=prod&{ONE_APPROVAL}"), "")
         .await;
-    says(missing, "there is no namespace with the id prod");
+    says(missing, "no namespace has the ID prod");
 
     let rule = format!("{RULES}?namespaceId=public&{ONE_APPROVAL}");
     let meant = admin.done("GET", &rule).await;
@@ -204,7 +204,7 @@ async fn only_an_account_that_is_gone_loses_its_approval() {
         assert_eq!(answer.status, 403, "{answer:?}");
     }
     admin.until(&id, |one| one["given"] == 2).await;
-    says(approvers[2].decide("approve", &id).await, "you may not publish");
+    says(approvers[2].decide("approve", &id).await, "you do not have write permission");
     for approver in &approvers[..2] {
         approver.decide("approve", &id).await.expect("it still counts");
     }

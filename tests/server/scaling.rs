@@ -36,7 +36,7 @@ async fn one_three_five_three_nodes_under_writes() {
     cluster.has_voters(&[1, 2, 3, 4, 5]).await;
     for id in [5, 4] {
         let out = cluster.done(ClusterAction::Remove { id }).await;
-        assert!(out.contains("no longer a member"), "{out}");
+        assert!(out.contains("from the cluster (members: "), "{out}");
         // Clients may still send requests to the removed node until it notices its removal. Its answers must be
         // correct.
         let gone = cluster.take(id);
@@ -90,7 +90,7 @@ async fn a_dead_node_is_removed_and_comes_back_wiped() {
     assert!(view.to_string().contains("rnacos cluster remove 3"), "{view}");
     // Node 3 is down. If node 2 were removed as well, there would be no majority.
     let refusal = cluster.refused(ClusterAction::Remove { id: 2 }).await;
-    assert!(refusal.contains("no majority"), "{refusal}");
+    assert!(refusal.contains("without a majority"), "{refusal}");
 
     // The id belongs to the lost data folder. So the new node is refused, with a message that says what to do.
     let wiped = Node::fresh(3).at_port(port).joining(cluster.door());
@@ -241,12 +241,12 @@ async fn leadership_goes_where_it_is_sent() {
     let leader = cluster.leader().await;
     let to = (1..=3).find(|id| *id != leader).expect("another one");
     let told = cluster.done(ClusterAction::Transfer { id: Some(to) }).await;
-    assert!(told.starts_with(&format!("node {to} leads now")), "{told}");
+    assert!(told.starts_with(&format!("node {to} is now the leader")), "{told}");
     assert_eq!(cluster.leader().await, to);
     let told = cluster.done(ClusterAction::Transfer { id: Some(to) }).await;
-    assert_eq!(told, format!("node {to} leads already"));
+    assert_eq!(told, format!("node {to} is already the leader"));
     let told = cluster.done(ClusterAction::Transfer { id: None }).await;
-    assert!(told.contains("leads now"), "{told}");
+    assert!(told.contains("is now the leader"), "{told}");
     assert_ne!(cluster.leader().await, to);
     let told = cluster.refused(ClusterAction::Transfer { id: Some(9) }).await;
     assert!(told.contains("node 9 is not a member"), "{told}");
@@ -271,7 +271,7 @@ async fn add_says_how_a_node_joins_and_does_not_invent_members() {
     let told = cluster.done(add(1, &address)).await;
     assert!(told.contains("already"), "{told}");
     let told = cluster.refused(add(1, "127.0.0.1:1")).await;
-    assert!(told.contains("does not answer at 127.0.0.1:1"), "{told}");
+    assert!(told.contains("is not responding at 127.0.0.1:1"), "{told}");
     let told = cluster.refused(ClusterAction::Remove { id: 1 }).await;
     assert!(told.contains("last voter"), "{told}");
     cluster.stop().await;
@@ -306,7 +306,7 @@ async fn the_command_tells_people_and_programs() {
     let (code, _, err) = command(&["cluster", "status", "--at", &door]).await;
     assert_eq!(code, 1, "{err}");
     assert!(
-        err.contains("no member answers") && err.contains("--at HOST:PORT"),
+        err.contains("no member is responding") && err.contains("--at HOST:PORT"),
         "{err}"
     );
 }

@@ -349,8 +349,8 @@ mod tests {
         assert_eq!(id(r#"{"cfgId":7}"#).expect("an id"), ConfigId(7));
         assert_eq!(id(r#"{"configId":" 7 "}"#).expect("an id"), ConfigId(7));
         for (json, reason) in [
-            (r#"{"cfgId":"x"}"#, "\"x\" is not the id of a config"),
-            (r#"{"dataId":"a"}"#, "a config to copy has no cfgId"),
+            (r#"{"cfgId":"x"}"#, "invalid config ID \"x\""),
+            (r#"{"dataId":"a"}"#, "cfgId is required for each config to clone"),
         ] {
             assert_eq!(id(json).expect_err("no id").to_string(), reason);
         }

@@ -319,11 +319,11 @@ mod tests {
         assert_eq!(ends(350), None);
         assert_eq!(
             ends(351),
-            Some(("ends on 1971-01-01 00:00:00 UTC".to_owned(), false))
+            Some(("expires on 1971-01-01 00:00:00 UTC".to_owned(), false))
         );
         assert_eq!(
             ends(365),
-            Some(("has ended (1971-01-01 00:00:00 UTC)".to_owned(), true))
+            Some(("has expired (1971-01-01 00:00:00 UTC)".to_owned(), true))
         );
     }
 }

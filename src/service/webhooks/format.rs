@@ -162,7 +162,7 @@ mod tests {
             (
                 Format::DingTalk,
                 r#"{"errcode":310000,"errmsg":"sign not match"}"#,
-                Some("it answered with the code 310000: sign not match"),
+                Some("the receiver returned code 310000: sign not match"),
             ),
             (Format::WeCom, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
@@ -173,9 +173,9 @@ mod tests {
             (
                 Format::Feishu,
                 r#"{"code":19021,"msg":"sign match fail"}"#,
-                Some("it answered with the code 19021: sign match fail"),
+                Some("the receiver returned code 19021: sign match fail"),
             ),
-            (Format::WeCom, "<html>", Some("it answered without a code")),
+            (Format::WeCom, "<html>", Some("the response of the receiver contains no code")),
             (Format::Slack, "ok", None),
             (Format::Plain, "", None),
         ] {

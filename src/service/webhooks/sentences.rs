@@ -286,7 +286,7 @@ mod tests {
             (
                 "role.bind",
                 "team bob",
-                "ann gave bob the role team.",
+                "ann assigned the role team to bob.",
                 "ann 为 bob 分配了角色 team。",
             ),
             (

@@ -32,7 +32,7 @@ async fn a_password_in_the_settings_closes_administration_from_the_first_request
         );
         let request = format!("{verb} /nacos{path}?{about} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
         let answer = door.raw(request).await;
-        if answer.status != 503 || !answer.body.contains("does not know the users yet") {
+        if answer.status != 503 || !answer.body.contains("users are not loaded yet") {
             open.push(format!("{verb} {path}: {} {}", answer.status, answer.body));
         }
     }

@@ -91,7 +91,7 @@ async fn in_the_console_a_new_password_needs_the_old_one() {
     assert!(status == 400 && body.contains("oldPassword"), "{body}");
     let (status, body) = change("&oldPassword=wrong").await;
     assert!(
-        status == 400 && body.contains("the present password is wrong"),
+        status == 400 && body.contains("the current password is incorrect"),
         "{body}"
     );
     let right = format!("&oldPassword={}", PASSWORD.replace(' ', "%20"));

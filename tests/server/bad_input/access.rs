@@ -57,7 +57,7 @@ const LISTS: &[&str] = &[
 ];
 
 pub(crate) fn rows() -> Vec<Row> {
-    let no_provider = || case("code=x&state=x", 404, "there is no identity provider");
+    let no_provider = || case("code=x&state=x", 404, "no identity provider is configured");
     let no_number = |input| case(input, 500, "\"code\":30000");
     let mut rows = vec![
         Row {
@@ -106,7 +106,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "/v3/console/rnacos/access/effective",
             vec![
                 missing("/v3/", "", "username", "String"),
-                case("username=x&type=y", 400, "neither config, naming, ai nor lock"),
+                case("username=x&type=y", 400, "expected config, naming, ai or lock"),
             ],
         ),
         (
@@ -124,7 +124,7 @@ pub(crate) fn rows() -> Vec<Row> {
                 missing("/v3/", "locked=true", "username", "String"),
                 missing("/v3/", "username=x", "locked", "String"),
                 no_number("username=x&locked=perhaps"),
-                case("username=x&locked=true", 400, "there is no such user"),
+                case("username=x&locked=true", 400, "user not found"),
             ],
         ),
         (
@@ -134,8 +134,8 @@ pub(crate) fn rows() -> Vec<Row> {
                 missing("/v3/", "source=ldap&id=1", "username", "String"),
                 missing("/v3/", "username=x&id=1", "source", "String"),
                 missing("/v3/", "username=x&source=ldap", "id", "String"),
-                case("username=x&source=ldap&id=1", 400, "there is no such user"),
-                case("username=x&source=%09&id=1", 400, "without control characters"),
+                case("username=x&source=ldap&id=1", 400, "user not found"),
+                case("username=x&source=%09&id=1", 400, "contain no control characters"),
             ],
         ),
         ("GET", "/v3/console/rnacos/access/users/strangers", Vec::new()),
@@ -160,7 +160,7 @@ pub(crate) fn rows() -> Vec<Row> {
             cases.push(missing(path, &input.join("&"), name, "String"));
         }
         if *verb == "POST" && names.contains(&"action") {
-            cases.push(case("role=x&resource=*:*:*&action=x", 400, "neither r, w nor rw"));
+            cases.push(case("role=x&resource=*:*:*&action=x", 400, "expected r, w or rw"));
             cases.push(case("role=x&resource=*:*:*&action=r", 400, "role x not found!"));
         }
         if *verb == "POST" && names == &["username", "password"] && !path.ends_with("login") {
@@ -172,7 +172,7 @@ pub(crate) fn rows() -> Vec<Row> {
             cases.push(case(
                 "username=%00&password=long-enough",
                 400,
-                "without control characters",
+                "contain no control characters",
             ));
         }
         rows.push(Row {
@@ -199,8 +199,8 @@ pub(crate) fn rows() -> Vec<Row> {
             path,
             reads: true,
             cases: vec![
-                case("password=long-enough", 400, "the set-up code is missing or wrong"),
-                case("setupCode=x", 400, "the set-up code is missing or wrong"),
+                case("password=long-enough", 400, "the setup code (parameter setupCode) is missing or wrong"),
+                case("setupCode=x", 400, "the setup code (parameter setupCode) is missing or wrong"),
             ],
         });
     }

@@ -81,7 +81,7 @@ fn specifications(needs_endpoint: bool) -> Vec<Case> {
     cases.push(case(
         r#"serverSpecification={"name":"a","protocol":"stdio","version":"1/2"}"#,
         400,
-        "the version",
+        "invalid version",
     ));
     cases
 }
@@ -97,7 +97,7 @@ fn of_mcp() -> Routes {
         case(
             format!("mcpName=nosuch{rest}"),
             404,
-            "there is no MCP server nosuch",
+            "MCP server nosuch not found",
         )
     };
     let with = |mut cases: Vec<Case>, more: Vec<Case>| {
@@ -128,7 +128,7 @@ fn of_mcp() -> Routes {
             "/v3/admin/ai/mcp/scope",
             vec![
                 missing("mcpName=a", "scope"),
-                case("mcpName=a&scope=x", 400, "neither PUBLIC nor PRIVATE"),
+                case("mcpName=a&scope=x", 400, "expected PUBLIC or PRIVATE"),
                 unknown("&scope=PUBLIC"),
             ],
         ),
@@ -144,7 +144,7 @@ fn of_mcp_versions() -> Routes {
             case(
                 format!("mcpName=nosuch&{rest}"),
                 404,
-                "there is no MCP server nosuch",
+                "MCP server nosuch not found",
             ),
         ]
     };
@@ -159,14 +159,14 @@ fn of_mcp_versions() -> Routes {
             case(
                 r#"mcpName=a&serverSpecification={"name":"b"}"#,
                 400,
-                "mcpName is a, and the name in serverSpecification b",
+                "mcpName a does not match the name b in serverSpecification",
             ),
         ];
         if is_there {
             cases.push(case(
                 r#"mcpName=nosuch&serverSpecification={"protocol":"stdio"}"#,
                 404,
-                "there is no MCP server nosuch",
+                "MCP server nosuch not found",
             ));
         }
         cases
@@ -182,13 +182,13 @@ fn of_mcp_versions() -> Routes {
         (
             "POST",
             "/v3/admin/ai/mcp/redraft",
-            vec![case("mcpName=a&version=1", 400, "this server has no review")],
+            vec![case("mcpName=a&version=1", 400, "this server does not support reviews")],
         ),
         ("POST", "/v3/admin/ai/mcp/online", unknown("version=1")),
         ("POST", "/v3/admin/ai/mcp/offline", unknown("version=1")),
         ("PUT", "/v3/admin/ai/mcp/labels", {
             let mut cases = unknown("labels={}");
-            cases.push(case("mcpName=a&labels=x", 400, "labels is not a JSON object"));
+            cases.push(case("mcpName=a&labels=x", 400, "labels must be a JSON object"));
             cases
         }),
     ]
@@ -201,7 +201,7 @@ fn of_addresses() -> Routes {
             missing("", "mcpName"),
             missing("mcpName=a", "port"),
             missing("mcpName=a&port=1", "address"),
-            case("mcpName=a&address=a&port=x", 400, "port x is not a number"),
+            case("mcpName=a&address=a&port=x", 400, "invalid port x: expected a number"),
             case("mcpName=a&address=a&port=1", 400, "X-Nacos-Client-Id"),
         ]
     };
@@ -234,7 +234,7 @@ fn of_agents() -> Routes {
     let unknown = || {
         vec![
             missing("", "agentName"),
-            case("agentName=nosuch", 404, "there is no agent nosuch"),
+            case("agentName=nosuch", 404, "agent nosuch not found"),
         ]
     };
     vec![
@@ -254,7 +254,7 @@ fn unnamed(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
         case(
             format!("{name}=nosuch&{rest}"),
             404,
-            format!("there is no {noun} nosuch"),
+            format!("{noun} nosuch not found"),
         ),
     ]
 }
@@ -268,7 +268,7 @@ fn of_prompts() -> Routes {
         case(
             "promptKey=a&template=x&variables=x",
             400,
-            "variables is not a JSON list",
+            "variables must be a JSON array",
         ),
         case(
             "promptKey=a&template=x&targetVersion=1",
@@ -276,7 +276,7 @@ fn of_prompts() -> Routes {
             "not a semantic version",
         ),
     ];
-    draft.push(case(long, 400, "promptKey must have"));
+    draft.push(case(long, 400, "promptKey must be 1 to"));
     vec![
         (
             "POST",
@@ -314,7 +314,7 @@ fn of_prompts() -> Routes {
 
 fn of_skills() -> Routes {
     let name = |rest| unnamed("skillName", "skill", rest);
-    let no_file = || vec![case("", 400, "the form has no file")];
+    let no_file = || vec![case("", 400, "the uploaded file is missing")];
     vec![
         ("GET", "/v3/admin/ai/skills", name("")),
         ("DELETE", "/v3/admin/ai/skills", vec![missing("", "skillName")]),
@@ -322,9 +322,9 @@ fn of_skills() -> Routes {
             "DELETE",
             "/v3/admin/ai/skills/versions",
             vec![
-                case("skillName=a", 400, "either version, or keep"),
-                case("skillName=a&keep=x", 400, "either version, or keep"),
-                case("skillName=a&keep=1&version=1.0.0", 400, "either version, or keep"),
+                case("skillName=a", 400, "exactly one of the parameters version and keep"),
+                case("skillName=a&keep=x", 400, "exactly one of the parameters version and keep"),
+                case("skillName=a&keep=1&version=1.0.0", 400, "exactly one of the parameters version and keep"),
             ],
         ),
         ("GET", "/v3/admin/ai/skills/list", pages("")),
@@ -369,8 +369,8 @@ fn of_registries() -> Routes {
         ]
     };
     let mut pages = limit();
-    pages.push(case("cursor=weather", 400, "cursor is none"));
-    let server = || vec![case("", 404, "there is no MCP server {key}")];
+    pages.push(case("cursor=weather", 400, "invalid cursor"));
+    let server = || vec![case("", 404, "MCP server {key} not found")];
     let skill = || vec![case("", 400, "illegal characters")];
     vec![
         ("GET", "/v0/servers", pages.clone()),

@@ -251,7 +251,7 @@ fn remove() -> Vec<Case> {
         case(
             format!("delType=ids&ids={}", many.join(",")),
             400,
-            "configs at once;",
+            "configs can be deleted per request;",
         ),
         case(
             format!("dataId=kept&group=g&tag={}", long(17)),
@@ -485,7 +485,7 @@ pub(crate) fn rows() -> Vec<Row> {
             vec![
                 missing("", "count", "Integer"),
                 unreadable("count=x", "java.lang.Integer", "x"),
-                case("count=1&redirectAddress=x", 400, "is not ip:port"),
+                case("count=1&redirectAddress=x", 400, "expected ip:port"),
             ],
         ),
         row(
@@ -493,7 +493,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "/v2/core/loader/reloadClient",
             vec![
                 missing("", "connectionId", "String"),
-                case("connectionId=x&redirectAddress=y", 400, "is not ip:port"),
+                case("connectionId=x&redirectAddress=y", 400, "expected ip:port"),
             ],
         ),
     ];
@@ -527,14 +527,14 @@ pub(crate) fn rows() -> Vec<Row> {
             vec![
                 coded("", "Required request parameter 'count'"),
                 case("count=x", 500, "\"code\":30000"),
-                coded("count=1&redirectAddress=x", "is not ip:port"),
+                coded("count=1&redirectAddress=x", "expected ip:port"),
             ],
         ),
         (
             "/v3/admin/core/loader/reloadClient",
             vec![
                 coded("", "Required request parameter 'connectionId'"),
-                coded("connectionId=x&redirectAddress=y", "is not ip:port"),
+                coded("connectionId=x&redirectAddress=y", "expected ip:port"),
             ],
         ),
         (

@@ -23,23 +23,23 @@ pub(crate) fn rows() -> Vec<Row> {
         });
     };
     let mut search = pages("");
-    search.push(case("order=size", 400, "neither changed nor name"));
+    search.push(case("order=size", 400, "expected changed or name"));
     row("GET", "/v3/console/rnacos/configs", search);
     row("GET", "/v3/console/rnacos/services", pages(""));
     row("DELETE", "/v3/console/rnacos/services/lost", services(""));
     row("DELETE", "/v3/console/rnacos/services/kept", Vec::new());
     row("GET", "/v3/console/rnacos/limits", Vec::new());
     let limits = vec![
-        case("requests=1", 400, "needs an address or a user"),
-        case("address=shop&requests=1", 400, "an IP address or a network"),
-        case("address=10.0.0.1", 400, "needs a number of requests"),
-        case("user=shop&connections=1", 400, "connections have no user"),
-        case(format!("user={}&writes=1", long(257)), 400, "no valid name"),
-        case("user=shop&writes=1&seconds=0", 400, "at least a second"),
-        case("user=shop&writes=-1", 400, "writes must be a whole number"),
+        case("requests=1", 400, "requires an address or a user"),
+        case("address=shop&requests=1", 400, "an IP address or a CIDR range"),
+        case("address=10.0.0.1", 400, "requires a maximum number of requests"),
+        case("user=shop&connections=1", 400, "connections cannot be limited by user"),
+        case(format!("user={}&writes=1", long(257)), 400, "invalid username"),
+        case("user=shop&writes=1&seconds=0", 400, "at least 1 second"),
+        case("user=shop&writes=-1", 400, "writes must be an integer"),
     ];
     row("POST", "/v3/console/rnacos/limits", limits);
-    let numbers = vec![missing("number"), case("number=7", 404, "there is no limit 7")];
+    let numbers = vec![missing("number"), case("number=7", 404, "limit 7 not found")];
     row("DELETE", "/v3/console/rnacos/limits", numbers);
     row(
         "GET",
@@ -68,7 +68,7 @@ pub(crate) fn rows() -> Vec<Row> {
         case(
             "namespaces=public&state=x",
             400,
-            "none of same, differs, missing, unequal, unknown",
+            "expected same, differs, missing, unequal or unknown",
         ),
         unreadable("namespaces=public&withText=perhaps", "boolean"),
     ]);
@@ -82,7 +82,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/console/rnacos/services/dns", services(""));
     let notes = vec![
         missing("services"),
-        case("services=x", 400, "services is not a JSON list"),
+        case("services=x", 400, "services must be a JSON array"),
     ];
     row("GET", "/v3/console/rnacos/services/notes", notes);
     row("PUT", "/v3/console/rnacos/configs/listeners", names(""));
@@ -90,8 +90,8 @@ pub(crate) fn rows() -> Vec<Row> {
         "POST",
         "/v3/console/rnacos/import",
         vec![
-            case("", 400, "the body is not a JSON list of items"),
-            case("policy=ABORT", 400, "neither SKIP nor OVERWRITE"),
+            case("", 400, "the request body must be a JSON array of items"),
+            case("policy=ABORT", 400, "expected SKIP or OVERWRITE"),
             unreadable("dryRun=perhaps", "boolean"),
         ],
     );
@@ -110,12 +110,12 @@ pub(crate) fn rows() -> Vec<Row> {
             case(
                 format!("from=nacos&url={}", long(501)),
                 400,
-                "the address is longer than 500 bytes",
+                "the URL is longer than 500 bytes",
             ),
             case(
                 "from=nacos&url=http://127.0.0.1:1&policy=ABORT",
                 400,
-                "neither SKIP nor OVERWRITE",
+                "expected SKIP or OVERWRITE",
             ),
             unreadable("from=nacos&url=http://127.0.0.1:1&users=perhaps", "boolean"),
         ],
@@ -128,7 +128,7 @@ pub(crate) fn rows() -> Vec<Row> {
         vec![
             missing("url"),
             case("url=http://127.0.0.1:1&configs=both", 400, "`theirs` or `ours`"),
-            case("url=http://127.0.0.1:1&readOnly=true", 400, "name the namespaces"),
+            case("url=http://127.0.0.1:1&readOnly=true", 400, "specify the namespaces"),
         ],
     );
     row(
@@ -166,7 +166,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/admin/cs/config/listener/clients", names(""));
     let rights = vec![
         missing("configs"),
-        case("configs=x", 400, "configs is not a JSON list"),
+        case("configs=x", 400, "configs must be a JSON array"),
         case("configs=[]&namespaceId=t@t", 400, "illegal characters"),
     ];
     row("POST", "/v3/admin/cs/config/rights", rights);
@@ -177,17 +177,17 @@ pub(crate) fn rows() -> Vec<Row> {
         missing("enabled"),
         unreadable("enabled=perhaps", "boolean"),
         case("enabled=false", 400, "Required request parameter 'instances'"),
-        case("enabled=false&instances=x", 400, "instances is not a JSON list"),
+        case("enabled=false&instances=x", 400, "instances must be a JSON array"),
         unreadable("enabled=false&instances=[]&seconds=soon", "long"),
         case(
             "enabled=false&instances=[]&seconds=0",
             400,
-            "seconds is for instances that are taken out",
+            "only valid when taking instances offline",
         ),
         case(
             "enabled=true&instances=[]&seconds=9",
             400,
-            "seconds is for instances that are taken out",
+            "only valid when taking instances offline",
         ),
     ];
     row("PUT", "/v3/console/rnacos/instances", instances);
@@ -196,14 +196,14 @@ pub(crate) fn rows() -> Vec<Row> {
     row("DELETE", "/v3/console/rnacos/members", node());
     row("POST", "/v3/console/rnacos/leader", node());
     let mut entries = pages("");
-    entries.push(case("kind=config", 400, "none of mcpServer, agent"));
+    entries.push(case("kind=config", 400, "expected mcpServer, agent"));
     row("GET", "/v3/console/rnacos/ai", entries);
     for path in [
         "/v3/console/rnacos/activity",
         "/v3/console/rnacos/activity/export",
     ] {
         let filters = vec![
-            case("kind=moon", 400, "no kind of stored thing"),
+            case("kind=moon", 400, "unknown resource kind"),
             unreadable("release=x", "long"),
             unreadable("emergency=perhaps", "boolean"),
         ];
@@ -214,9 +214,9 @@ pub(crate) fn rows() -> Vec<Row> {
         missing("colour, allow or forbid"),
         case("namespaceId=t@t&colour=red", 400, "illegal characters"),
         case("namespaceId=nosuch&colour=red", 404, "not exist"),
-        case("colour=pink", 400, "none of red, orange"),
-        case("allow=x", 400, "allow is not a JSON list"),
-        case("allow=%5B%22%22%5D", 400, "a key must have 1 to"),
+        case("colour=pink", 400, "expected red, orange"),
+        case("allow=x", 400, "allow must be a JSON array"),
+        case("allow=%5B%22%22%5D", 400, "a key must be 1 to"),
     ];
     row("PUT", "/v3/console/rnacos/namespaces", settings);
     let syntax = "/v3/console/rnacos/syntax";
@@ -226,8 +226,8 @@ pub(crate) fn rows() -> Vec<Row> {
     let modes = vec![
         illegal(),
         missing("mode"),
-        case("mode=x", 400, "neither off, warn nor refuse"),
-        case("mode=off&patterns=x", 400, "patterns is not a JSON list"),
+        case("mode=x", 400, "expected off, warn or refuse"),
+        case("mode=off&patterns=x", 400, "patterns must be a JSON array"),
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
     ];
     row("PUT", syntax, modes);
@@ -235,7 +235,7 @@ pub(crate) fn rows() -> Vec<Row> {
         row(
             "POST",
             releases,
-            vec![case("", 400, "the body is not a JSON object with changes")],
+            vec![case("", 400, "the request body must be a JSON object with changes")],
         );
     }
     let proposals = "/v3/console/rnacos/proposals";
@@ -243,29 +243,29 @@ pub(crate) fn rows() -> Vec<Row> {
     row(
         "POST",
         proposals,
-        vec![case("", 400, "the body is not a JSON object with changes")],
+        vec![case("", 400, "the request body must be a JSON object with changes")],
     );
     let decide = vec![
         missing("id"),
         unreadable("id=one&action=withdraw", "long"),
         case("id=7", 400, "Required request parameter 'action'"),
-        case("id=7&action=x", 400, "none of approve, reject"),
+        case("id=7&action=x", 400, "expected approve, reject"),
         case(
             "id=7&action=approve",
             400,
             "Required request parameter 'revision'",
         ),
-        case("id=7&action=withdraw", 404, "there is no such proposal"),
+        case("id=7&action=withdraw", 404, "proposal not found"),
     ];
     row("PUT", proposals, decide);
-    let texts = vec![missing("id"), case("id=7", 404, "there is no such proposal")];
+    let texts = vec![missing("id"), case("id=7", 404, "proposal not found")];
     row("GET", "/v3/console/rnacos/proposals/texts", texts);
     let illegal = || case("namespaceId=t@t&rules=[]", 400, "illegal characters");
     row("GET", "/v3/console/rnacos/approvals", vec![illegal()]);
     let rules = vec![
         illegal(),
         missing("rules"),
-        case("rules=x", 400, "rules is not a JSON list"),
+        case("rules=x", 400, "rules must be a JSON array"),
     ];
     row("PUT", "/v3/console/rnacos/approvals", rules);
     let hooks = "/v3/console/rnacos/webhooks";
@@ -273,17 +273,17 @@ pub(crate) fn rows() -> Vec<Row> {
         vec![
             missing("number"),
             unreadable("number=one", "int"),
-            case("number=7", 404, "there is no webhook 7"),
+            case("number=7", 404, "webhook 7 not found"),
         ]
     };
     row("GET", hooks, vec![]);
     let new = vec![
         missing("url"),
-        case("url=ftp%3A%2F%2Fa", 400, "begins with http:// or https://"),
+        case("url=ftp%3A%2F%2Fa", 400, "must start with http:// or https://"),
         case("url=http%3A%2F%2Fa&secret=x", 400, "24 to 64 bytes in base64"),
-        case("url=http%3A%2F%2Fa&form=x", 400, "none of plain, dingtalk"),
-        case("url=http%3A%2F%2Fa&language=x", 400, "neither en nor zh"),
-        case("url=http%3A%2F%2Fa&filter=x", 400, "filter is not a JSON object"),
+        case("url=http%3A%2F%2Fa&form=x", 400, "expected plain, dingtalk"),
+        case("url=http%3A%2F%2Fa&language=x", 400, "expected en or zh"),
+        case("url=http%3A%2F%2Fa&filter=x", 400, "filter must be a JSON object"),
         unreadable("url=http%3A%2F%2Fa&on=perhaps", "boolean"),
     ];
     row("POST", hooks, new);
@@ -292,7 +292,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("POST", "/v3/console/rnacos/webhooks/resume", number());
     row("POST", "/v3/console/rnacos/webhooks/test", number());
     row("GET", "/v3/console/rnacos/webhooks/deliveries", number());
-    let range = case("range=year", 400, "neither hour nor day");
+    let range = case("range=year", 400, "expected hour or day");
     row("GET", "/v3/console/rnacos/trends", vec![range]);
     let active = unreadable("active=perhaps", "boolean");
     row("GET", "/v3/console/rnacos/session", vec![active]);
@@ -335,7 +335,7 @@ pub(crate) fn rows() -> Vec<Row> {
         row(verb, path, Vec::new());
     }
     for path in ["/assets/{key}", "/rnacos/assets/{key}"] {
-        row("GET", path, vec![case("", 404, "the console has no file")]);
+        row("GET", path, vec![case("", 404, "console file assets/{key} not found")]);
     }
     for (path, status, text) in [
         ("/v1/console/server/announcement", 400, "Invalid filename"),

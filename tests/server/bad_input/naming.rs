@@ -148,13 +148,13 @@ fn beats() -> Vec<Case> {
             400,
             "Param 'port' is illegal",
         ),
-        case(with("%7Bnope"), 400, "the beat is not a JSON object"),
-        case(with("[]"), 400, "the beat is not a JSON object"),
+        case(with("%7Bnope"), 400, "beat must be a JSON object"),
+        case(with("[]"), 400, "beat must be a JSON object"),
         case(with("%7B%22port%22:80%7D"), 400, "Param 'ip' is required."),
         case(
             with("%7B%22ip%22:%22a%22,%22port%22:70000%7D"),
             400,
-            "the beat is not a JSON object",
+            "beat must be a JSON object",
         ),
         case(
             with("%7B%22ip%22:%22a%22,%22weight%22:-1%7D"),
@@ -244,11 +244,11 @@ fn clusters() -> Vec<Case> {
 
 fn batches() -> Vec<Case> {
     let with = |said: &str| format!("serviceName=kept&metadata=a=b&{said}");
-    let instances = "instances are not a JSON array of instances";
+    let instances = "instances must be a JSON array of instances";
     vec![
         case("serviceName=kept", 400, "Param 'metadata' is required."),
         case("serviceName=kept&metadata=x", 400, "metadata format incorrect:x"),
-        case(with("consistencyType=x"), 400, "no such consistencyType: x"),
+        case(with("consistencyType=x"), 400, "unknown consistencyType: x"),
         case(with("instances=nope"), 400, instances),
         case(with("instances=[1]"), 400, instances),
         case(with("instances=[%7B%22ip%22:%22a%22%7D]"), 400, instances),
@@ -318,7 +318,7 @@ fn switches() -> Vec<Case> {
             "distroThreshold can not be zero or negative: -1.0",
         ),
         case(set("limitedUrlMap", "x"), 400, "illegal limited url: x"),
-        case(set("overriddenServerStatus", "x"), 400, "no server status: x"),
+        case(set("overriddenServerStatus", "x"), 400, "invalid server status: x"),
         case(set("httpHealthParams", "x"), 400, "json param invalid: x"),
     ]
 }

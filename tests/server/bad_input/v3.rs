@@ -26,7 +26,7 @@ fn parameter(input: &str, name: &str, kind: &str) -> Case {
 
 /// Invalid numbers and lists. API v3 reports them as an error of the server (500) with the reason in the message.
 pub(crate) fn unreadable(input: &str, kind: &str) -> Case {
-    case(input, 500, format!(" is no {kind}\",\"data\":null"))
+    case(input, 500, format!(" is not a valid {kind}\",\"data\":null"))
 }
 
 /// Invalid names of a config, which every route refuses.
@@ -116,7 +116,7 @@ fn ids() -> Vec<Case> {
 
 /// Changes of several configs together.
 fn together() -> Vec<Case> {
-    let unreadable = "changes is not a JSON list of changes";
+    let unreadable = "changes must be a JSON array of changes";
     vec![
         parameter("", "changes", "String"),
         case("changes=x", 400, unreadable),
@@ -240,7 +240,7 @@ fn configs() -> Vec<Row> {
                 clone,
                 vec![
                     parameter("", target, "String"),
-                    case("namespaceId=kept", 400, "the body is not a JSON list"),
+                    case("namespaceId=kept", 400, "the request body must be a JSON array"),
                     case("namespaceId=a%20b", 400, ILLEGAL),
                 ],
             ),
@@ -612,7 +612,7 @@ fn cluster() -> Vec<Row> {
             "/v1/core/cluster/switch/lookup",
             vec![
                 case("", 500, "&#39;type&#39;"),
-                case("type=file", 400, "stand in its log"),
+                case("type=file", 400, "stored in the Raft log"),
             ],
         ),
     ];
@@ -622,12 +622,12 @@ fn cluster() -> Vec<Row> {
             path,
             vec![
                 case("", 400, "\"data\":\"required parameter 'type' is missing\""),
-                case("type=file", 400, "stand in its log"),
+                case("type=file", 400, "stored in the Raft log"),
             ],
         ));
     }
     for path in ["/v2/core/cluster/node/list", "/v3/admin/core/cluster/node/list"] {
-        rows.push(row("PUT", path, vec![case("", 400, "stand in its log")]));
+        rows.push(row("PUT", path, vec![case("", 400, "stored in the Raft log")]));
     }
     for path in ["/v1/core/ops/log", "/v1/cs/ops/log"] {
         rows.push(row(
@@ -635,8 +635,8 @@ fn cluster() -> Vec<Row> {
             path,
             vec![
                 case("logLevel=INFO", 500, "&#39;logName&#39;"),
-                case("logName=core&logLevel=x", 400, "is not a log level"),
-                case("logName=gone&logLevel=INFO", 400, "there is no logger"),
+                case("logName=core&logLevel=x", 400, "invalid log level"),
+                case("logName=gone&logLevel=INFO", 400, "unknown logger"),
             ],
         ));
     }
@@ -646,7 +646,7 @@ fn cluster() -> Vec<Row> {
         vec![
             field("logLevel=INFO", "Log name", "String"),
             field("logName=core", "Log level", "String"),
-            case("logName=core&logLevel=x", 400, "is not a log level"),
+            case("logName=core&logLevel=x", 400, "invalid log level"),
         ],
     ));
     for path in ["/v2/core/ops/log", "/v3/admin/cs/ops/log", "/v3/admin/ns/ops/log"] {
@@ -656,7 +656,7 @@ fn cluster() -> Vec<Row> {
             vec![
                 parameter("logLevel=INFO", "logName", "String"),
                 parameter("logName=core", "logLevel", "String"),
-                case("logName=core&logLevel=x", 400, "is not a log level"),
+                case("logName=core&logLevel=x", 400, "invalid log level"),
             ],
         ));
     }
@@ -664,7 +664,7 @@ fn cluster() -> Vec<Row> {
         rows.push(row(
             "POST",
             path,
-            vec![case("", 400, "the body is not a command")],
+            vec![case("", 400, "the request body is not a valid command")],
         ));
     }
     rows.push(row(

@@ -100,7 +100,7 @@ async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
     assert_eq!(view.members[2].state, "differs from the majority");
     let told = view.attention.join("\n");
     assert!(
-        told.contains("the data of node 3 differ from those of node 1, 2"),
+        told.contains("the data of node 3 differs from that of node 1, 2"),
         "{told}"
     );
     assert!(told.contains("`rnacos cluster remove 3`"), "{told}");

@@ -89,7 +89,7 @@ mod tests {
             panic!("one warning expected: {clocks:?}")
         };
         assert!(
-            warning.contains("node 2 is 36 s behind that of node 1"),
+            warning.contains("node 2 is 36 s behind the clock of node 1"),
             "{warning}"
         );
         round(&mut clocks, 100_900);
