@@ -216,7 +216,7 @@ async fn folder_locked(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     let shown = refuses(
         &mut second,
         &[
-            "another|other",
+            "in use by process",
             "RNACOS_DATA_DIR|RNACOS_CONFIG_DB_DIR|stop it|stop the",
         ],
     )
@@ -262,7 +262,7 @@ async fn folder_of_r_nacos(ground: &Ground<'_>) -> anyhow::Result<Shown> {
         &mut node,
         &[
             "r-nacos",
-            "RNACOS_DATA_DIR|RNACOS_CONFIG_DB_DIR|import|another folder|empty folder",
+            "RNACOS_DATA_DIR|RNACOS_CONFIG_DB_DIR|import|another directory|empty directory",
         ],
     )
     .await?;

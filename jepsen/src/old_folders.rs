@@ -176,7 +176,7 @@ async fn run_a_copy(cluster: &mut Cluster, ledger: &Arc<Ledger>, report: &mut Re
     let mut copy = Node::new(spec);
     let watch = Watch::start(ledger, &cluster.addresses());
     copy.start()?;
-    let told = says(&mut copy, "another process runs as node 3").await;
+    let told = says(&mut copy, "another process is running as node 3").await;
     report.demand(told, || {
         "the copy of node 3's data directory was not rejected".to_owned()
     });

@@ -97,7 +97,7 @@ pub const BUGS: [Bug; 9] = [
 ];
 
 /// Message that a server with seeded bugs prints at its start.
-const CONFESSION: &str = "built with deliberate bugs";
+const CONFESSION: &str = "built with seeded bugs";
 
 /// Parameters of the search.
 #[derive(Debug, Clone)]

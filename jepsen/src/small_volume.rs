@@ -109,11 +109,11 @@ async fn fill_and_empty(
     // History is only given up for writes. If it leaves no room for a snapshot, the node must say so, and go on with more.
     if nodes[0]
         .said()
-        .contains("no snapshot of the state could be written")
+        .contains("failed to write snapshot; will retry")
     {
         let said = nodes[0].said();
         anyhow::ensure!(
-            said.contains("make room on the volume"),
+            said.contains("free up space on the volume"),
             "the log does not mention the cause: {said}"
         );
         volume.grow(1 << 30)?;

@@ -150,12 +150,12 @@ fn damage_is_found_wherever_it_is() {
 fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     let (folder, node) = started();
     let folder = folder.path();
-    assert_eq!(run(folder, &["health"]), "well\n");
+    assert_eq!(run(folder, &["health"]), "healthy\n");
     node.stop();
     assert!(refused(folder, &["health"]).contains("no server answers"));
     for more in [&["--dry-run"][..], &[]] {
         let told = refused(folder, &[&["restore", KEPT], more].concat());
-        assert!(told.contains("holds the data of a node"), "{told}");
+        assert!(told.contains("already contains node data"), "{told}");
     }
     fs::remove_dir_all(folder.join("db")).expect("it is there");
 
@@ -164,7 +164,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     fs::write(folder.join("db/restoring"), "").expect("a file");
     fs::create_dir(folder.join("db/wal")).expect("a folder");
     let told = refused(folder, &[]);
-    assert!(told.contains("give `rnacos restore` again"), "{told}");
+    assert!(told.contains("run `rnacos restore` again"), "{told}");
     run(folder, &["restore", KEPT]);
 
     let node = Node::start(folder, "env", free_port(folder));
@@ -178,7 +178,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     // Single configs are restored as ordinary writes, here into another namespace.
     let put_back = ["restore", KEPT, "--configs-of", "public", "--as", "dev", "--yes"];
     assert!(run(folder, &put_back).contains("1 new"));
-    assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 equal"));
+    assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 unchanged"));
     assert_eq!(
         run(folder, &["config", "get", "app.yaml", "-n", "dev"]),
         "a: 1\nb: 3\n"
@@ -227,8 +227,8 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
     fs::write(folder.join("theirs"), text(5, 1)).expect("a file");
     let overlapping = edit(folder);
     let told = String::from_utf8_lossy(&overlapping.stderr).into_owned();
-    assert!(told.contains("both changes are still in it"), "{told}");
-    let kept = told.split("Your text is in ").nth(1).expect("a path").trim();
+    assert!(told.contains("still has conflict markers"), "{told}");
+    let kept = told.split("Your changes are saved in ").nth(1).expect("a path").trim();
     assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
     fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
     assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(5, 1));
@@ -247,20 +247,20 @@ fn a_folder_is_published_where_it_differs() {
         fs::write(file(number), format!("n: {number}\n")).expect("a file");
     }
     let told = refused(folder, &["config", "push", "tree"]);
-    assert!(told.contains("say --yes"), "{told}");
+    assert!(told.contains("pass --yes"), "{told}");
     let push = |more: &[&str]| run(folder, &[&["config", "push", "tree", "--yes"], more].concat());
-    assert!(push(&[]).contains("200 new, 0 changed, 0 deleted, 0 equal"));
+    assert!(push(&[]).contains("200 new, 0 changed, 0 deleted, 0 unchanged"));
     fs::write(file(7), "n: seven\n").expect("a file");
     fs::remove_file(file(8)).expect("it is there");
     assert!(push(&["--dry-run"]).contains("~ app/c7.yaml"));
-    assert!(push(&[]).contains("0 new, 1 changed, 0 deleted, 198 equal"));
-    assert!(push(&["--prune"]).contains("0 new, 0 changed, 1 deleted, 199 equal"));
+    assert!(push(&[]).contains("0 new, 1 changed, 0 deleted, 198 unchanged"));
+    assert!(push(&["--prune"]).contains("0 new, 0 changed, 1 deleted, 199 unchanged"));
     assert!(run(folder, &["config", "pull", "copy"]).contains("199 written"));
     assert_eq!(
         fs::read(folder.join("copy/app/c7.yaml")).expect("a file"),
         b"n: seven\n"
     );
-    assert!(run(folder, &["config", "pull", "copy"]).contains("0 written, 0 deleted, 199 equal"));
+    assert!(run(folder, &["config", "pull", "copy"]).contains("0 written, 0 deleted, 199 unchanged"));
     node.stop();
 }
 
@@ -281,7 +281,7 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
     run(folder, &["config", "put", "b.yaml", "a", "-n", "test"]);
     run(folder, &["config", "put", "b.yaml", "a"]);
     let promote = ["config", "promote", "test", "public", "--yes"];
-    assert!(run(folder, &promote).contains("1 new, 0 changed, 0 deleted, 1 equal"));
+    assert!(run(folder, &promote).contains("1 new, 0 changed, 0 deleted, 1 unchanged"));
     assert_eq!(run(folder, &["config", "get", "a.yaml"]), "a: 1");
     let told = run(folder, &["changes", "--of", "a.yaml"]);
     assert_eq!(
@@ -305,9 +305,9 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
     );
     assert!(told.contains("0 new, 1 changed, 1 deleted"), "{told}");
     assert_eq!(run(folder, &["config", "get", "b.yaml"]), "a: 1");
-    assert!(refused(folder, &["config", "get", "c.yaml"]).contains("no config"));
+    assert!(refused(folder, &["config", "get", "c.yaml"]).contains("c.yaml not found"));
     let unknown = ["config", "undo", "public", "-m", "release 8", "--yes"];
-    assert!(refused(folder, &unknown).contains("no config of public was changed"));
+    assert!(refused(folder, &unknown).contains("no config in namespace public was changed"));
 
     for address in ["10.0.0.1:80", "10.0.0.2:80"] {
         run(
@@ -318,9 +318,9 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
     // Another machine whose address begins in the same way.
     run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
     assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("took 1 instance offline"));
-    assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("out"));
+    assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("offline"));
     let told = refused(folder, &["machine", "take-out", "10.0.0.2"]);
-    assert!(told.contains("shop has nobody else"), "{told}");
+    assert!(told.contains("shop has no other available instance"), "{told}");
     run(folder, &["machine", "put-back", "10.0.0.1"]);
     let told = run(folder, &["machine", "take-out", "10.0.0.1", "--for", "30m"]);
     assert!(told.contains("offline for 30 minutes"), "{told}");
@@ -424,7 +424,7 @@ fn a_publish_waits_for_those_who_listen() {
     let (folder, node) = started();
     let folder = folder.path();
     fs::write(folder.join("a"), "a: 1").expect("a file");
-    assert!(run(folder, &["config", "put", "a.yaml", "a", "--wait"]).contains("0 of 0 clients"));
+    assert!(run(folder, &["config", "put", "a.yaml", "a", "--wait"]).contains("listeners with the new version: 0 of 0"));
     // This client listens, but does not read the config after a notification.
     let md5 = domain::model::Md5::of(b"a: 1").hex();
     let listened = format!("Listening-Configs=a.yaml%02DEFAULT_GROUP%02{}%01", md5.as_str());

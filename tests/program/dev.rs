@@ -169,7 +169,7 @@ fn a_failed_start_prints_no_address_and_leaves_nothing() {
         (&taken, 1, "--free-ports"),
         ("--sdk-host 0.0.0.0", 2, "loopback"),
         ("--console-host ::", 2, "loopback"),
-        ("--data-dir configs", 2, "keeps no data"),
+        ("--data-dir configs", 2, "without persistent data"),
         ("--raft-join-addr 127.0.0.1:1", 2, "single node"),
         ("--free-ports --http-port 1", 2, "together"),
         ("-e configs/DEFAULT_GROUP/app.yaml", 2, "flags"),

@@ -70,7 +70,7 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
         until_blocking("the node says that it waits", || {
             fs::read_to_string(&log)
                 .expect("a log")
-                .contains("no cluster is found")
+                .contains("no cluster was found")
         });
         node
     });
@@ -79,11 +79,11 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
         ("/nacos/v2/console/health/liveness", 200, "ok"),
         ("/nacos/actuator/health/liveness", 200, "UP"),
         ("/nacos/actuator/health/readiness", 503, "DOWN"),
-        ("/nacos/v3/admin/core/state/readiness", 500, "waits for the nodes"),
+        ("/nacos/v3/admin/core/state/readiness", 500, "is waiting for these nodes"),
         (
             "/health",
             503,
-            "waits for the nodes of RNACOS_RAFT_MEMBERS: 127.0.0.1:",
+            "is waiting for these nodes in RNACOS_RAFT_MEMBERS: 127.0.0.1:",
         ),
     ] {
         let answer = others[0].ask("GET", path);

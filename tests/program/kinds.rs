@@ -338,8 +338,8 @@ async fn copied(
     for thing in things(FIRST).filter(|thing| thing.kind.copying(copier) != Copying::Internal) {
         let kind = thing.kind;
         let other_words = match kind {
-            StoredKind::History => "earlier versions of configs",
-            StoredKind::Variant => "variant beta of",
+            StoredKind::History => "config history",
+            StoredKind::Variant => "gray version beta of",
             StoredKind::Namespace => "namespace source: without",
             _ => kind.name(),
         };

@@ -118,7 +118,7 @@ fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
         ("RNACOS_LOG_FORMAT", "TEXT"),
     ]);
     // These depend on the machine of the test.
-    let is_of_machine = |line: &&str| line.contains("limit of open files") || line.contains("MiB of memory");
+    let is_of_machine = |line: &&str| line.contains("open file limit") || line.contains("MiB of memory");
     let mut lines = node.seen.lines().filter(|line| !is_of_machine(line));
     assert!(
         !lines.any(|line| line.contains("WARN") || line.contains("ERROR")),
@@ -135,7 +135,7 @@ fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
     assert!(list.contains("组@@订单 a") && list.contains("10.0.0.1"), "{list}");
 
     let _held: Vec<_> = (0..5).map(|_| node.connect()).collect();
-    let told = node.logged("a connection to the HTTP port was refused");
+    let told = node.logged("rejected HTTP connection");
     assert!(
         told.contains("WARN") && told.contains("RNACOS_HTTP_CONNECTIONS_MAX"),
         "{told}"

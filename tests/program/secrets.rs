@@ -96,7 +96,7 @@ fn a_second_site_gives_away_no_secret() {
     );
 
     let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$10$"];
-    assert!(run(folder, "backup whole").contains("keep it safe"));
+    assert!(run(folder, "backup whole").contains("store it securely"));
     let whole = text(&folder.join("whole"));
     assert_eq!(secrets.map(|secret| whole.contains(secret)), [true; 4]);
     assert!(!whole.contains(IN_URL));
@@ -105,7 +105,7 @@ fn a_second_site_gives_away_no_secret() {
     let mut for_others = vec![download.body];
     for option in ["without-users", "without-secrets"] {
         let said = run(folder, &format!("backup {option} --{option}"));
-        assert!(said.contains("Passwords that stand in configs"), "{said}");
+        assert!(said.contains("passwords stored in configs"), "{said}");
         for_others.push(text(&folder.join(option)));
     }
     for backup in for_others {

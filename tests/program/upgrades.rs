@@ -89,7 +89,7 @@ fn data_beside_a_folder_with_quotes_in_its_name_stay_in_use() {
     let node = start(&folder, &[("RNACOS_DATA_DIR", "\"db1\"")]);
     has_all(&node, &folder);
     node.stop();
-    assert!(log(&folder).contains("They are not used"));
+    assert!(log(&folder).contains("That data is not used"));
 }
 
 /// The first node gets its token with quotes from the environment. The others take them for a part of it, as the release
@@ -173,7 +173,7 @@ fn a_password_that_was_stored_with_quotes_keeps_them() {
         .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
     assert!(output(command).status.success());
     node.stop();
-    assert!(log(&folder).contains("the password of nacos begins and ends with a quote"));
+    assert!(log(&folder).contains("the password of nacos starts and ends with a quote"));
 }
 
 #[test]

@@ -86,7 +86,7 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
 
 /// Parses "the log PATH reaches entry INDEX of term TERM". Returns the term and the index, and the path.
 fn quarantined_log(line: &str) -> Option<((u64, u64), &str)> {
-    let (path, position) = line.split_once("the log ")?.1.split_once(" reaches entry ")?;
+    let (path, position) = line.split_once("the log ")?.1.split_once(" ends at entry ")?;
     let (index, term) = position.split_once(" of term ")?;
     Some(((term.trim().parse().ok()?, index.parse().ok()?), path))
 }

@@ -24,7 +24,7 @@ const LEFT_BYTES: u64 = 24 << 20;
 const NOTICES: Duration = Duration::from_secs(15);
 
 /// What the refusal must contain.
-const WORDS: [&str; 2] = ["space|disk", "free|RNACOS_DISK_RESERVE|make room|delete"];
+const WORDS: [&str; 2] = ["space|disk", "free|RNACOS_DISK_RESERVE|free up space|delete"];
 
 /// Fills the disk while a node runs. The node must refuse writes with an explanation, continue to serve reads, and
 /// keep running. After the space is freed it must accept writes again without a restart, and no data may be lost.

@@ -26,8 +26,8 @@ const DAMAGE_WORDS: [&str; 8] = [
     "checksum",
     "missing",
     "unreadable",
-    "cannot be used",
-    "not whole",
+    "unusable",
+    "incomplete",
     "may have lost",
 ];
 

@@ -40,13 +40,13 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         plan,
         &mut held,
         2_000,
-        "as many subscriptions",
+        "subscription limit",
         async |sdk, request| subscribe(sdk, &format!("{padding}-{padding}-{request}")).await,
     );
     figures.push(("subscriptions", subscriptions.await? as f64));
     figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
     let described = "m".repeat(plan.metadata_bytes);
-    let instances = fill(plan, &mut held, 500, "as many instances", async |sdk, request| {
+    let instances = fill(plan, &mut held, 500, "instance limit", async |sdk, request| {
         register(sdk, &format!("service-{request}"), 0..BATCH, &described).await
     });
     figures.push(("instances", (instances.await? * BATCH) as f64));

@@ -86,12 +86,12 @@ fn equal_contents_add_no_version_and_old_versions_can_go() {
     let folder = folder.path();
     for text in ["one", "two", "three"] {
         assert!(put_prompt(folder, text, &[]).starts_with("published"));
-        assert!(put_prompt(folder, text, &[]).contains("has this content already"));
+        assert!(put_prompt(folder, text, &[]).contains("this content already exists"));
         assert!(push_skill(folder, text, &[]).starts_with("published"));
-        assert!(push_skill(folder, text, &[]).contains("has this content already"));
+        assert!(push_skill(folder, text, &[]).contains("this content already exists"));
     }
     ask(&node, "POST", "/skills/offline?skillName=tidy&version=0.0.3");
-    assert!(push_skill(folder, "three", &[]).contains("stays offline"));
+    assert!(push_skill(folder, "three", &[]).contains("remains offline"));
     assert!(put_prompt(folder, "four", &["--dry-run"]).starts_with("would publish version 0.0.4"));
     assert!(run(folder, &["prompt", "rm", "greeting", "--dry-run"]).starts_with("would delete"));
     assert_eq!(run(folder, &["prompt", "get", "greeting"]), "three");
@@ -185,12 +185,12 @@ fn another_site_gets_the_published_versions() {
         ],
     );
     until_blocking("the status names what is only here", || {
-        run(second, &["follow", "status"]).contains("prompt test/own: it exists only here")
+        run(second, &["follow", "status"]).contains("prompt test/own: exists only in this cluster")
     });
     assert_eq!(run(second, &["prompt", "get", "greeting", "-n", "test"]), "two");
     let first = ["prompt", "get", "greeting", "-n", "test", "--release", "0.0.1"];
     assert_eq!(run(second, &first), "mine too");
-    assert!(run(second, &["follow", "status"]).contains("greeting 0.0.1: it differs here: content"));
+    assert!(run(second, &["follow", "status"]).contains("greeting 0.0.1: the local copy differs: content"));
     assert!(run(second, &["skill", "ls", "-n", "test"]).contains("0.0.2"));
     site.stop();
     node.stop();

@@ -45,8 +45,8 @@ fn a_folder_of_skills_is_taken_or_named() {
     assert_has(
         &said,
         &[
-            "2.3.0 of the skill a",
-            "--all: .env\n",
+            "2.3.0 of skill a",
+            "--all to include): .env\n",
             "skill c",
             "README.md",
             "1.2.0+b7",
@@ -68,11 +68,11 @@ fn a_folder_of_skills_is_taken_or_named() {
     fs::remove_file(folder.join("all/a/old")).expect("a file");
     assert_has(
         &run(folder, &["skill", "push", "all/a"]),
-        &["version 2.3.1", "2.3.0 is not above"],
+        &["version 2.3.1", "2.3.0 was not used because it is not higher"],
     );
     assert_has(
         &run(folder, &["skill", "get", "a", "out"]),
-        &["no part of this version: old"],
+        &["not part of this version: old"],
     );
     // The copy keeps the number, although its files name another.
     run(folder, &["config", "promote", "public", "prod", "--yes"]);
@@ -119,7 +119,7 @@ fn clients_get_the_greatest_version_unless_the_user_insists() {
             format!("{said} serves {}", got["version"])
         };
         put("1.9.0", &[]);
-        assert_has(&put("1.10.0", &[]), &["in place of 1.9.0", "serves \"1.10.0\""]);
+        assert_has(&put("1.10.0", &[]), &["replacing 1.9.0", "serves \"1.10.0\""]);
         assert_has(&put("1.9.1", &[]), &["still get 1.10.0", "serves \"1.10.0\""]);
         assert_has(&put("1.9.2", &["--latest"]), &["serves \"1.9.2\""]);
     }
@@ -167,37 +167,37 @@ fn the_mcp_registry_shows_a_server_json_again() {
     }
     let reference = r#""endpointSpecification": {"type": "REF", "data": {"namespaceId": "public", "groupName": "g", "serviceName": "a b"}}"#;
     for (more, said) in [
-        (r#""name": null"#, "has no name"),
-        (r#""skills": []"#, "line 2: this is the card of an agent"),
+        (r#""name": null"#, "is missing the field name"),
+        (r#""skills": []"#, "line 2: this file is an agent card"),
         (
             r#""protocol": "streamable-http""#,
-            "line 2: clients know no protocol",
+            "line 2: unsupported protocol",
         ),
         (
             r#""toolsSpecification": {}"#,
-            "line 2: the field toolsSpecification",
+            "line 2: unknown field toolsSpecification",
         ),
         (
             r#""remotes": [{"type": "http", "url": "http://a/"}]"#,
-            "line 2: each of remotes",
+            "line 2: each entry in remotes",
         ),
         (
             r#""remotes": {"type": "sse", "url": "http://a/"}"#,
-            "line 2: remotes must be a list",
+            "line 2: remotes must be a JSON array",
         ),
-        (r#""remote": [], "packages": []"#, "line 2: the field remote"),
+        (r#""remote": [], "packages": []"#, "line 2: unknown field remote"),
         (
             r#""remotes": [{"type": "sse", "url": "a.example/sse"}]"#,
-            "line 2: this is no URL",
+            "line 2: invalid URL",
         ),
         (
             r#""remotes": [{"type": "sse", "url": "http://a:99999/"}]"#,
-            "line 2: this is no URL",
+            "line 2: invalid URL",
         ),
         (
             r#""protocol": "mcp-sse", "remotes": [{"type": "sse", "url": "http://new/"}],
             "remoteServerConfig": {"frontEndpointConfigList": [{"endpointData": "old:80", "path": "/"}]}"#,
-            "line 2: remotes has other addresses",
+            "line 2: the addresses in remotes differ",
         ),
         (reference, "g@@a b"),
     ] {
@@ -211,7 +211,7 @@ fn the_mcp_registry_shows_a_server_json_again() {
     write(folder, "wrong", r#"{"mcpServers": {}}"#);
     assert_has(
         &refused(folder, &["mcp", "put", "wrong"]),
-        &["servers of an MCP client"],
+        &["server list of an MCP client"],
     );
     node.stop();
 }
@@ -231,7 +231,7 @@ fn a_card_with_a_changed_url_is_not_released_with_the_old_one() {
     write(folder, "card", card.to_string());
     assert_has(
         &refused(folder, &["agent", "put", "card"]),
-        &["not in supportedInterfaces"],
+        &["not listed in supportedInterfaces"],
     );
     node.stop();
 }

@@ -112,8 +112,8 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     let list = folder.join("tree/.metadata.yml");
     let text = fs::read_to_string(&list).expect("a list");
     assert!(!text.contains("plain.yaml"), "it has only a text: {text}");
-    assert!(run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 equal"));
-    assert!(push("from").contains("0 changed, 0 deleted, 2 equal"));
+    assert!(run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged"));
+    assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
 
     // People edit the list, and so does everybody who publishes.
     fs::write(&list, text.replace("it''s: about", "Prices")).expect("a file");
@@ -126,11 +126,11 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     // Without the list nobody knows the key. The server keeps what it has, and a new config cannot get one.
     fs::remove_file(&list).expect("it is there");
     let before = whole(folder, "from");
-    assert!(push("from").contains("0 changed, 0 deleted, 2 equal"));
+    assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
     assert_eq!(whole(folder, "from"), before);
     assert!(
         push("new")
-            .contains("+ g/cipher-aes-db (by its name a client has encrypted it, and its key is not known")
+            .contains("+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown")
     );
 
     // A list as Nacos and people write it.

@@ -45,7 +45,7 @@ fn a_folder_of_another_shape_deletes_nothing() {
         ("flat", "app.yaml: not at GROUP/DATA_ID"),
         ("deep", "DEFAULT_GROUP/shop/app.yaml: not at GROUP/DATA_ID"),
         ("mixed", "app.yaml: not at GROUP/DATA_ID"),
-        ("empty", "holds no config"),
+        ("empty", "contains no configs"),
     ] {
         with_namespace(folder, shape);
         for more in [&["--yes"][..], &["--dry-run"]] {
@@ -73,7 +73,7 @@ fn a_namespace_that_is_not_there_empties_no_folder() {
     run(folder, &["namespace", "add", "bare"]);
     run(folder, &["config", "pull", "tree", "-n", "prod"]);
     for (namespace, why) in [
-        ("pord", "there is no namespace pord"),
+        ("pord", "namespace pord not found"),
         ("bare", "bare has no configs"),
     ] {
         let told = refused(
@@ -82,8 +82,8 @@ fn a_namespace_that_is_not_there_empties_no_folder() {
         );
         assert!(told.contains(why), "{told}");
     }
-    assert!(refused(folder, &["config", "pull", "new", "-n", "pord"]).contains("no namespace pord"));
-    assert!(refused(folder, &["config", "promote", "pord", "prod", "--yes"]).contains("no namespace pord"));
+    assert!(refused(folder, &["config", "pull", "new", "-n", "pord"]).contains("namespace pord not found"));
+    assert!(refused(folder, &["config", "promote", "pord", "prod", "--yes"]).contains("namespace pord not found"));
     assert!(!folder.join("new").exists());
     assert_eq!(read(folder, "tree/DEFAULT_GROUP/app.yaml"), "a: 1\n");
     // A namespace with configs does delete the files of those that are gone.
@@ -146,7 +146,7 @@ fn a_dry_run_names_configs_that_the_user_may_not_write() {
     write(folder, "tree/pay/app.yaml", "a: 1\n");
     let told = refused(folder, &push);
     assert!(
-        told.contains("nothing was changed") && told.contains("pay/app.yaml: you may not write it"),
+        told.contains("nothing was changed") && told.contains("pay/app.yaml: no write permission"),
         "{told}"
     );
     assert!(!told.contains("shop/app.yaml"), "{told}");
@@ -169,10 +169,10 @@ fn files_are_taken_as_people_save_them() {
     }
     let told = run(folder, &["config", "push", "tree", "--yes"]);
     assert!(
-        told.contains("mark.yaml: its text is taken without its byte order mark"),
+        told.contains("mark.yaml: the file is read without its byte order mark"),
         "{told}"
     );
-    assert!(told.contains("utf16.yaml: its text is taken as UTF-8"), "{told}");
+    assert!(told.contains("utf16.yaml: the file is read as UTF-8"), "{told}");
     let get = |name: &str| run(folder, &["config", "get", name, "-g", "g"]);
     assert_eq!(
         (&*get("crlf.yaml"), &*get("end.yaml")),
@@ -182,8 +182,8 @@ fn files_are_taken_as_people_save_them() {
 
     // The files stay as they are, in both directions.
     let told = run(folder, &["config", "pull", "tree"]);
-    assert!(told.contains("0 written, 0 deleted, 5 equal"), "{told}");
-    assert!(run(folder, &["config", "push", "tree", "--yes"]).contains("0 changed, 0 deleted, 5 equal"));
+    assert!(told.contains("0 written, 0 deleted, 5 unchanged"), "{told}");
+    assert!(run(folder, &["config", "push", "tree", "--yes"]).contains("0 changed, 0 deleted, 5 unchanged"));
     for (name, bytes) in texts {
         assert_eq!(fs::read(folder.join("tree/g").join(name)).expect("a file"), bytes);
     }
@@ -192,14 +192,14 @@ fn files_are_taken_as_people_save_them() {
     write(folder, "tree/g/crlf.yaml", "a: 1\nb: 2\n");
     let told = run(folder, &["config", "push", "tree", "--dry-run"]);
     assert!(
-        told.contains("~ g/crlf.yaml (only the line ends differ)"),
+        told.contains("~ g/crlf.yaml (only the line endings differ)"),
         "{told}"
     );
     run(folder, &["config", "pull", "tree"]);
     assert_eq!(read(folder, "tree/g/crlf.yaml"), "a: 1\r\nb: 2\r\n");
 
     write(folder, "tree/g/gbk.yaml", b"\xc3\xfb: 1\n");
-    assert!(refused(folder, &["config", "push", "tree", "--yes"]).contains("gbk.yaml: it is not UTF-8"));
+    assert!(refused(folder, &["config", "push", "tree", "--yes"]).contains("gbk.yaml: invalid UTF-8"));
     node.stop();
 }
 
@@ -221,6 +221,6 @@ fn links_lead_where_they_did() {
     fs::remove_file(folder.join("common.yaml")).expect("it is there");
     write(folder, "tree/g/other.yaml", "a: 1\n");
     let told = refused(folder, &["config", "push", "tree", "--prune", "--yes"]);
-    assert!(told.contains("g/app.yaml: the link leads nowhere"), "{told}");
+    assert!(told.contains("g/app.yaml: broken symbolic link"), "{told}");
     node.stop();
 }

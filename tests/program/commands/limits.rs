@@ -22,7 +22,7 @@ fn the_login_is_not_taken_for_the_user_of_a_limit() {
     let added = try_run(folder, &Vec::from_iter(of_user.split(' ')));
     let warning = String::from_utf8_lossy(&added.stderr);
     assert!(
-        added.status.success() && warning.contains("administrators obey no limit"),
+        added.status.success() && warning.contains("administrators are exempt from limits"),
         "{added:?}"
     );
     let listed = || -> Vec<Value> {

@@ -222,7 +222,7 @@ fn all_that_nacos_tells_arrives_in_another_one() {
         fill(&mut old.state());
         let done = report(folder, &["import", "nacos", &old.url]);
         assert_eq!(with(&done, "refused"), Vec::<&str>::new(), "{kind:?}: {done:#}");
-        assert!(with(&done, "created").contains(&"variant beta of dev/g/a.yaml"));
+        assert!(with(&done, "created").contains(&"gray version beta of dev/g/a.yaml"));
 
         // No API takes the hash of a password.
         let users = old.state().others.users.clone();
@@ -319,7 +319,7 @@ fn a_zip_file_goes_out_and_comes_in() {
     let done = report(folder, &["import", "zip", "all.zip", "-n", "dev"]);
     assert_eq!(with(&done, "created"), ["config dev/g/a.yaml", "namespace dev"]);
     let told = String::from_utf8(try_run(folder, &["import", "zip", "a.yaml"]).stderr).expect("text");
-    assert!(told.contains("not a readable zip file"), "{told}");
+    assert!(told.contains("invalid zip file"), "{told}");
 
     // A second export must replace the file, not write into it. So a hard link keeps the bytes of the first.
     let former = fs::read(folder.join("all.zip")).expect("a file");
@@ -337,7 +337,7 @@ fn an_import_fails_for_a_listed_config_that_is_missing_or_no_utf8() {
     let folder = folder.path();
     let list = "metadata:\n- dataId: here\n  group: g\n- dataId: gone\n  group: g\n";
     for (files, why) in [
-        ([(".metadata.yml", list), ("g/here", "a")], "does not have it"),
+        ([(".metadata.yml", list), ("g/here", "a")], "missing from the archive"),
         ([("g/here", "a"), ("g/wide", "a\0b\0")], "UTF-16"),
     ] {
         let mut zip = zip::ZipWriter::new(fs::File::create(folder.join("some.zip")).expect("a file"));

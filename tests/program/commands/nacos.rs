@@ -247,11 +247,11 @@ fn copies_have_the_key_of_an_encrypted_config_or_are_not_made() {
             }
             let planned = user.refused(&[copy, &["--dry-run"]].concat());
             assert!(
-                planned.contains("cipher.yaml: a client encrypted it"),
+                planned.contains("cipher.yaml: encrypted by a client"),
                 "{planned}"
             );
             let told = user.refused(copy);
-            assert!(told.contains("cipher.yaml: a client encrypted it"), "{told}");
+            assert!(told.contains("cipher.yaml: encrypted by a client"), "{told}");
         }
         let expected = has_place.then(|| "KEY1".to_owned());
         assert_eq!((key("to"), key(public)), (expected.clone(), expected), "{kind:?}");
@@ -315,7 +315,7 @@ fn all_pages_of_a_list_are_read() {
         );
         let told = user.run(&["config", "push", "tree", "--prune", "--yes"]);
         assert!(
-            told.contains("0 new, 0 changed, 0 deleted, 1100 equal"),
+            told.contains("0 new, 0 changed, 0 deleted, 1100 unchanged"),
             "{kind:?}: {told}"
         );
     });
@@ -358,7 +358,7 @@ fn services_are_shown_whole() {
 #[test]
 fn a_refusal_without_a_reason_is_no_success() {
     with_each(&ALL, |kind, _, user| {
-        assert_eq!(user.run(&["health"]), "well\n");
+        assert_eq!(user.run(&["health"]), "healthy\n");
         user.run(&["namespace", "add", "dev"]);
         assert!(user.run(&["namespace", "ls"]).contains("dev"), "{kind:?}");
         user.refused(&["namespace", "add", "dev"]);

@@ -75,7 +75,7 @@ fn an_encrypted_config_is_stored_in_plain_text_only_on_request() {
     let (code, text) = said(folder, &import);
     assert!(
         text.contains(&format!(
-            "- config public/g/{SECRET}: Nacos gives it only decrypted"
+            "- config public/g/{SECRET}: Nacos returns this config only in decrypted form"
         )),
         "{text}"
     );
@@ -142,7 +142,7 @@ fn namespaces_that_nobody_has_created_come_along_and_go_back() {
         assert!(listed.contains("Outer$Api"), "{listed}");
 
         let text = run(folder, &["import", "nacos", &old.url, "--dry-run"]);
-        let (_, end) = text.split_once("Before you move:").expect("notices");
+        let (_, end) = text.split_once("Before you migrate:").expect("notices");
         for part in [
             "RNACOS_NAMING_HEALTH_CHECKS",
             "edge/g/Outer$Api",
@@ -240,10 +240,10 @@ fn what_one_side_has_deleted_is_named_and_does_not_come_back() {
         let export = ["export", "nacos", &old.url, "--policy", "overwrite"];
         let text = run(folder, &export);
         for line in [
-            "? config public/g/deleted: it was deleted here",
-            "? config public/g/new-there: only the other registry",
-            "? variant beta of public/g/stopped-here: it was deleted here",
-            "! variant beta of public/g/stopped-there: it was imported",
+            "? config public/g/deleted: deleted in the source",
+            "? config public/g/new-there: exists only in the target",
+            "? gray version beta of public/g/stopped-here: deleted in the source",
+            "! gray version beta of public/g/stopped-there: this gray release was imported",
         ] {
             assert!(text.contains(line), "{line}: {text}");
         }

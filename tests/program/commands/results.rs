@@ -37,7 +37,7 @@ fn undo_by_message_prefers_the_releases_of_the_caller() {
     server.ok(&format!("config undo prod -m deploy --yes --token {ann}"));
     server
         .run("config get a -n prod -g shop")
-        .ends(1, "there is no config");
+        .ends(1, "config prod/shop/a not found");
     server.ok("config get a -n prod -g pay");
 }
 
@@ -84,7 +84,7 @@ fn partial_results_say_that_they_are_partial() {
     assert_eq!(
         server
             .run("changes --limit 2")
-            .ends(0, "only the newest 2 changes")
+            .ends(0, "only the latest 2 changes")
             .lines()
             .count(),
         3
@@ -122,7 +122,7 @@ fn scheduled_change_names_what_it_still_needs() {
     let later = format!("-n prod --at 2099-01-01T00:00Z --token {token}");
     server
         .run(&format!("config put a two --if-md5 {} {later}", "0".repeat(32)))
-        .ends(1, "the MD5 of");
+        .ends(1, "MD5 mismatch for");
     server
         .run(&format!("config propose a two {later}"))
         .ends(0, "0 of 1 required approvals");
@@ -187,7 +187,7 @@ fn excluded_configs_are_neither_pulled_nor_pruned() {
     assert!(
         server
             .ok("config push tree --prune --yes --exclude kept")
-            .contains("0 deleted, 1 equal")
+            .contains("0 deleted, 1 unchanged")
     );
 }
 

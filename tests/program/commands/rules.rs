@@ -80,7 +80,7 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("config rm nosuch", "nosuch"),
     ("config stages nosuch public", "nosuch"),
     ("config history nosuch --must-exist", "nosuch"),
-    ("config rollback nosuch 1", "no version"),
+    ("config rollback nosuch 1", "version 1 not found"),
     ("config promote nosuch public --yes", "nosuch"),
     ("config undo --release 999", "no change"),
     ("config pull tree -n nosuch", "nosuch"),
@@ -90,10 +90,10 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("service register app 10.0.0.2:80", "ephemeral"),
     ("service deregister nosuch 10.0.0.1:80 --must-exist", "nosuch"),
     ("service deregister app 10.0.0.1:81 --must-exist", "10.0.0.1:81"),
-    ("service deregister app 10.0.0.1:80", "machine take-out"),
+    ("service deregister app 10.0.0.1:80", "machine offline"),
     ("machine get 10.9.9.9", "ADDRESS"),
-    ("machine take-out 10.9.9.9", "no instance"),
-    ("machine put-back 10.9.9.9", "no instance"),
+    ("machine offline 10.9.9.9", "no instance"),
+    ("machine online 10.9.9.9", "no instance"),
     ("namespace add a/b", "amespace"),
     ("namespace syntax nosuch warn", "nosuch"),
     ("namespace approvals nosuch 1", "nosuch"),
@@ -105,17 +105,17 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("agent put text", "line 1"),
     ("agent rm nosuch --must-exist", "nosuch"),
     ("prompt get nosuch", "nosuch"),
-    ("prompt put a empty", "it is empty"),
+    ("prompt put a empty", "empty is empty"),
     ("prompt rm nosuch --must-exist", "nosuch"),
     ("skill get nosuch", "not found"),
     ("skill push nosuch", "nosuch"),
     ("skill rm nosuch --must-exist", "nosuch"),
     ("follow nacos ftp://nosuch", "nosuch"),
     ("follow rnacos ftp://nosuch --namespaces a", "nosuch"),
-    ("follow status", "no other registry"),
-    ("follow pause", "no other registry"),
-    ("follow resume", "no other registry"),
-    ("follow finish", "no other registry"),
+    ("follow status", "not syncing with"),
+    ("follow pause", "not syncing with"),
+    ("follow resume", "not syncing with"),
+    ("follow finish", "not syncing with"),
     ("webhook add ftp://nosuch", "http"),
     ("webhook set 9 --name a", "webhook 9"),
     ("webhook test 9", "webhook 9"),
@@ -293,10 +293,10 @@ const WITH_IPV6: &[(&str, &str)] = &[
     ("service register db [FD00::A]:80", "registered"),
     ("service get db", "[FD00::A]:80"),
     ("machine get [fd00::a]:81", "[fd00:0:0:0:0:0:0:a]:81"),
-    ("machine take-out fd00::a --yes", "2 instances offline"),
-    ("machine put-back [fd00::0:a]", "2 instances"),
+    ("machine offline fd00::a --yes", "2 instances offline"),
+    ("machine online [fd00::0:a]", "2 instances"),
     ("service deregister db [fd00::a]:80", "deregistered"),
-    ("machine take-out fd00::a --yes", "1 instance offline"),
+    ("machine offline fd00::a --yes", "1 instance offline"),
 ];
 
 #[test]
@@ -359,7 +359,7 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
     send("POST", true);
     assert!(!is_called());
     send("POST", false);
-    assert!(put_back().contains("it is registered as disabled"));
+    assert!(put_back().contains("it was registered as disabled"));
     // Through the API an operator can still override the application.
     take_out();
     send("PUT", true);
@@ -373,7 +373,7 @@ fn a_server_without_an_administrator_says_so() {
     until_blocking("the command is told why it cannot log in", || {
         let (_, printed) = outcome(folder.path(), &format!("clients --url http://{}", node.http()));
         printed
-            .contains("no administrator yet")
+            .contains("no administrator exists yet")
             .then_some(())
             .ok_or(printed)
     });

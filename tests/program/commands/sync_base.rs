@@ -85,7 +85,7 @@ fn follow_lists_its_writes_and_keeps_the_change_of_each_side() {
     assert_eq!(state(there), before);
     there
         .run("config get rnacos.follow")
-        .ends(1, "there is no config");
+        .ends(1, "rnacos.follow not found");
     assert!(here.ok(&format!("follow nacos {remote}")).contains(to_there));
     for side in [here, there] {
         until_blocking("both sides have all changes", || {

@@ -80,14 +80,14 @@ fn profile_with_a_mistake_writes_nowhere_else() {
     };
     let url = format!("RNACOS_URL={}\n", server.url());
     put("RNACOS_ULR=http://prod:8848").ends(1, "did you mean RNACOS_URL?");
-    put(&format!("{url}RNACOS_PROTECTED=True")).ends(1, "no terminal to confirm");
+    put(&format!("{url}RNACOS_PROTECTED=True")).ends(1, "confirmation requires a terminal");
     put(&format!("{url}RNACOS_PROTECTED=ture")).ends(1, "invalid RNACOS_PROTECTED");
     put(&format!("{url}RNACOS_NAMESPACE=prod")).ends(0, "");
-    server.run("config get a").ends(1, "there is no config");
+    server.run("config get a").ends(1, "DEFAULT_GROUP/a not found");
     assert_eq!(server.ok("config get a --profile p"), "value: 1");
     server
         .run("config get a --profile p -n public")
-        .ends(1, "there is no config");
+        .ends(1, "DEFAULT_GROUP/a not found");
 }
 
 #[test]
@@ -101,14 +101,14 @@ fn no_flag_or_variable_that_selects_a_server_is_ignored() {
         .ends(1, "no node is running");
     server
         .run_bare(&format!("config put a one --data-dir db --http-port {port}"))
-        .ends(1, "has HTTP port");
+        .ends(1, "uses HTTP port");
     server
         .run_bare(&format!("RNACOS_URL={url} config put a one --data-dir db"))
-        .ends(1, "is not that of the local node");
-    other.run("config get a").ends(1, "there is no config");
+        .ends(1, "does not match the local node");
+    other.run("config get a").ends(1, "DEFAULT_GROUP/a not found");
     server
         .run(&format!("RNACOS_URL={url} config ls"))
-        .ends(1, "is not that of the local node");
+        .ends(1, "does not match the local node");
     server
         .run(&format!("RNACOS_ULR={url} config ls"))
         .ends(0, "did you mean RNACOS_URL?");

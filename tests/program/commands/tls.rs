@@ -48,7 +48,7 @@ fn the_command_line_shows_its_certificate() {
     let with =
         |more: &[&'static str]| [&["config", "ls", "--url", &url, "--ca-file", &trusted], more].concat();
 
-    assert!(refused(folder, &with(&[])).contains("name one with --cert-file and --key-file"));
+    assert!(refused(folder, &with(&[])).contains("specify one with --cert-file and --key-file"));
     made("mine", Some(&authority));
     run(
         folder,
@@ -71,14 +71,14 @@ fn the_command_line_shows_its_certificate() {
     for (files, why) in [
         (
             &["--cert-file", "other.crt", "--key-file", "other.key"][..],
-            "does not accept the client certificate",
+            "rejected the client certificate",
         ),
         (
             &["--cert-file", "mine.crt", "--key-file", "other.key"],
-            "cannot be used together",
+            "cannot be used with the private key",
         ),
-        (&["--cert-file", "mine.crt"], "mine.crt: it holds no key"),
-        (&["--key-file", "mine.key"], "name that with --cert-file"),
+        (&["--cert-file", "mine.crt"], "mine.crt: the file contains no PEM private key"),
+        (&["--key-file", "mine.key"], "specify the certificate with --cert-file"),
         (&["--cert-file", "nosuch.crt"], "nosuch.crt: "),
     ] {
         let told = refused(folder, &with(files));

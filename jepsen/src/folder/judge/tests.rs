@@ -59,12 +59,12 @@ fn rejects(case: &Case, seen: &Seen, reason: &str) {
 fn no_start_may_lie_panic_crash_or_hang() {
     let ending = |end| Start { end, ..ends(DAMAGED) };
     let wrong = [
-        (runs(Served::Wrong("404".into()), DAMAGED), "wrong answer"),
+        (runs(Served::Wrong("404".into()), DAMAGED), "incorrect response"),
         (ends("thread 'main' panicked at open.rs:1\ndamaged"), "panicked"),
         (ending(End::Ended(None)), "crashed"),
-        (ending(End::Ended(Some(0))), "reports success"),
+        (ending(End::Ended(Some(0))), "exited with code 0 instead of running"),
         (ending(End::IgnoredSigterm), "hangs"),
-        (ending(End::Runs), "neither serves nor ends"),
+        (ending(End::Runs), "neither serves requests nor exits"),
     ];
     for (start, reason) in wrong {
         for case in [
@@ -82,7 +82,7 @@ fn a_passing_cause_is_named_and_leaves_no_trace() {
     let (case, named) = (failing("read"), ends("cannot read mark: Input/output error"));
     accepts(&case, &seen(&[named.clone(), serves()]));
     accepts(&case, &seen(&[serves(), serves()]));
-    rejects(&case, &seen(&[ends(DAMAGED), serves()]), "does not name");
+    rejects(&case, &seen(&[ends(DAMAGED), serves()]), "does not mention");
     rejects(&case, &seen(&[named.clone(), ends(DAMAGED)]), "next start");
     let partly = runs(Served::Configs("500".into()), "");
     rejects(&case, &seen(&[named.clone(), partly]), "next start");
@@ -111,12 +111,12 @@ fn a_refusal_names_the_stray_file_or_the_missing_right() {
         of(Fault::Unreadable("mark".into())),
     );
     accepts(&stray, &seen(&[ends("remove db/wal/.nfs1"), serves()]));
-    rejects(&stray, &seen(&[ends("Unrecoverable"), serves()]), "does not name");
+    rejects(&stray, &seen(&[ends("Unrecoverable"), serves()]), "does not mention");
     accepts(&unreadable, &seen(&[ends("mark: Permission denied"), serves()]));
     rejects(
         &unreadable,
         &seen(&[ends("the mark is lost"), serves()]),
-        "does not name",
+        "does not mention",
     );
 }
 
@@ -130,22 +130,22 @@ fn a_stray_file_may_be_moved_aside_but_only_alone() {
     moved.aside.push("000001-.nfs1".into());
     accepts(&case, &moved);
     moved.aside.push("000002-wal".into());
-    rejects(&case, &moved, "000002-wal is in aside/");
+    rejects(&case, &moved, "000002-wal was quarantined in aside/");
 }
 
 #[test]
 fn a_member_heals_and_leaves_the_others_running() {
     let case = damaged(Shape::Member, Damage::Flipped);
     accepts(&case, &seen(&[ends(DAMAGED), serves()]));
-    rejects(&case, &seen(&[ends(DAMAGED), ends(DAMAGED)]), "not healed");
+    rejects(&case, &seen(&[ends(DAMAGED), ends(DAMAGED)]), "not recovered");
     rejects(
         &case,
         &seen(&[runs(Served::Configs("500".into()), DAMAGED)]),
-        "not healed",
+        "not recovered",
     );
     let mut wrong = seen(&[serves()]);
     wrong.damaged_table_stays = true;
-    rejects(&case, &wrong, "keeps the damaged table");
+    rejects(&case, &wrong, "still has the corrupt table");
     let mut wrong = seen(&[serves()]);
     wrong.others_ended.push(String::new());
     rejects(&case, &wrong, "another node");
@@ -155,7 +155,7 @@ fn a_member_heals_and_leaves_the_others_running() {
 fn a_lone_node_that_refuses_says_why_and_has_deleted_nothing() {
     let case = damaged(Shape::LoneCut, Damage::Missing);
     accepts(&case, &seen(&[ends(DAMAGED)]));
-    rejects(&case, &seen(&[ends("Error: Unrecoverable")]), "does not say");
+    rejects(&case, &seen(&[ends("Error: Unrecoverable")]), "does not report the cause");
     rejects(&case, &seen(&[serves(), ends(DAMAGED)]), "after a restart");
     let mut wrong = seen(&[ends(DAMAGED)]);
     wrong.lost.push("wal/0.jnl".into());
@@ -174,10 +174,10 @@ fn a_lone_node_that_serves_tells_of_damage_that_stays() {
     let case = damaged(Shape::Lone, Damage::History);
     let partly = |said| runs(Served::Configs("500".into()), said);
     accepts(&case, &seen(&[partly(DAMAGED), partly("")]));
-    rejects(&case, &seen(&[partly(""), partly("")]), "does not tell");
+    rejects(&case, &seen(&[partly(""), partly("")]), "does not report the corruption");
     let mut silent = seen(&[serves(), serves()]);
     silent.damaged_table_stays = true;
-    rejects(&case, &silent, "does not tell");
+    rejects(&case, &silent, "does not report the corruption");
     let mut merged = seen(&[serves(), serves()]);
     merged.lost.push(TABLE.into());
     accepts(&case, &merged);
@@ -201,10 +201,10 @@ fn inspect_finds_a_damaged_table_and_deletes_nothing() {
     rejects(
         &case,
         &inspected("state: applied up to 7", true, &[]),
-        "does not find",
+        "does not detect",
     );
     rejects(&case, &inspected(DAMAGED, false, &[]), "hangs");
-    rejects(&case, &inspected(DAMAGED, true, &[TABLE]), "has deleted");
+    rejects(&case, &inspected(DAMAGED, true, &[TABLE]), "inspect` deleted");
 }
 
 #[test]
