@@ -254,7 +254,7 @@ fn a_folder_that_cannot_be_made_says_so() {
         panic!("opened")
     };
     assert!(
-        error.to_string().contains("check that the folder exists"),
+        error.to_string().contains("check that the directory exists"),
         "{error}"
     );
 }

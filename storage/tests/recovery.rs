@@ -186,7 +186,7 @@ fn a_log_is_never_cut_above_the_rows() {
             ..Persist::default()
         })
         .unwrap_err();
-    assert!(error.contains("above the rows"), "{error}");
+    assert!(error.contains("beyond the applied index"), "{error}");
 }
 
 #[test]

@@ -184,7 +184,7 @@ fn total_loss_is_predicted_and_leaves_an_empty_log() {
         inspect(dir.path())
             .unwrap()
             .to_string()
-            .contains("gives up ALL configs")
+            .contains("discards ALL configs")
     );
     let recovery = accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert_eq!(recovery.last.index, Index(0));

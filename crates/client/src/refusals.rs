@@ -147,7 +147,7 @@ mod tests {
         let large = "x".repeat(FORM_BYTES_OF_NACOS);
         let of_content =
             |content: &str| of_form(error(500, no_parameter), &[("content", content)]).to_string();
-        assert!(of_content(&large).starts_with("it is too large"));
+        assert!(of_content(&large).starts_with("the request exceeds the Nacos form size limit"));
         assert!(of_content("x").starts_with("Required request parameter 'dataId' for"));
         let emoji = "caused: PreparedStatementCallback; Data truncation: Incorrect string value: '\\xF0' for column `content`;";
         assert!(error(500, emoji).to_string().contains("utf8mb4"));
@@ -156,7 +156,7 @@ mod tests {
                 500,
                 "caused: SQL [INSERT];caused: Data truncation: Data too long for column 'c_desc' at row 1;"
             ),
-            refused("the column c_desc in the database of Nacos is too short for it")
+            refused("the value is too long for column c_desc in the Nacos database")
         );
         assert_eq!(
             error(400, "caused: user &#39;ann&#39; not found!;"),

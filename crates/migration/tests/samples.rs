@@ -244,7 +244,7 @@ fn a_file_of_another_kind_is_named() {
     };
     assert!(refused(b"PK\x03\x04").contains("rnacos import zip"));
     for other in [&b""[..], b"naco", b"SQLite f", b"a: 1\n"] {
-        assert!(refused(other).contains("not a transfer file"), "{other:?}");
+        assert!(refused(other).contains("not an r-nacos transfer file"), "{other:?}");
     }
 
     // Archives that hold no data folder, two of them, and a part of one.
@@ -258,10 +258,10 @@ fn a_file_of_another_kind_is_named() {
             .output();
         packed.expect("tar runs").stdout
     };
-    assert!(refused(&tar(&["rnacos-transfer.data"])).contains("no data folder"));
-    assert!(refused(&tar(&["--hard-dereference", "r-data", "r-data"])).contains("several data folders"));
+    assert!(refused(&tar(&["rnacos-transfer.data"])).contains("no r-nacos data directory"));
+    assert!(refused(&tar(&["--hard-dereference", "r-data", "r-data"])).contains("multiple data directories"));
     let whole = tar(&["-z", "r-data"]);
-    assert!(refused(&whole[..whole.len() / 2]).contains("cannot be unpacked"));
+    assert!(refused(&whole[..whole.len() / 2]).contains("failed to extract the archive"));
 }
 
 #[cfg(feature = "sqlite")]

@@ -98,7 +98,7 @@ mod tests {
             "2027-01-01T02:00+9223372036854775807:00",
         ] {
             let error = parse_time(text).expect_err(text);
-            assert!(error.contains("does not exist"), "{text}: {error}");
+            assert!(error.contains("invalid "), "{text}: {error}");
         }
     }
 }

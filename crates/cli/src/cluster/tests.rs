@@ -31,7 +31,7 @@ fn a_cluster_that_is_well_is_a_table_and_nothing_else() {
 cluster 000000000000000000000000000000ab: leader node 1, term 7, committed 40
 
 ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
-1   node-1:9848  leader    7     41    40         40       0    ample  ok
+1   node-1:9848  leader    7     41    40         40       0    ok     ok
 2   node-2:9848  follower  7     41    40         38       2    ample  ok
 3   node-3:9848  follower  7     41    40         37       3    ample  ok
 "
@@ -70,14 +70,14 @@ fn what_is_wrong_is_said_with_what_to_do() {
 cluster 000000000000000000000000000000ab: leader node 1, term 7, committed 40
 
 ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
-1   node-1:9848  leader    7     41    40         40       0    ample  ok
-2   node-2:9848  follower  7     41    40         38       2    ample  suspect since boot 4
+1   node-1:9848  leader    7     41    40         40       0    ok     ok
+2   node-2:9848  follower  7     41    40         38       2    ok     suspect since boot 4
 3   node-3:9848  learner   -     -     -          -        -    low    unreachable from here, the leader hears it
 
-! node 2 may have lost what it acknowledged and counts for nothing until a leader has refilled it; if that does not \
-happen, `rnacos recover inspect` on it
-! node 3 does not answer (node-3:9848 cannot be reached: refused): start it; if its data is lost, `rnacos cluster \
-remove 3`, then start it on an empty folder with RNACOS_RAFT_JOIN_ADDR set to another member
+! node 2 may have lost acknowledged writes and does not count toward the quorum until a leader has resynchronized it; \
+if that does not happen, run `rnacos recover inspect` on that node
+! node 3 is not responding (node-3:9848 cannot be reached: refused); start it. If its data is lost, run `rnacos cluster \
+remove 3`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member
 "
     );
     assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 4);
@@ -93,9 +93,9 @@ fn a_node_that_was_taken_out_and_a_missing_leader_are_named() {
     assert_eq!(view.leader, None);
     assert!(!view.is_well());
     let text = view.to_string();
-    assert!(text.contains("no leader answers"), "{text}");
+    assert!(text.contains("no leader is responding"), "{text}");
     assert!(
-        text.contains("node 4, which was asked first, is not a member"),
+        text.contains("node 4, which was contacted first, is not (or no longer) a member"),
         "{text}"
     );
     assert!(text.contains("knows no leader"), "{text}");
@@ -117,7 +117,7 @@ fn a_lost_majority_is_answered_by_the_steps_of_a_recovery() {
     base.left_behind = Some("node 3 has left".to_owned());
     *reports.first_mut().expect("node 1") = (member(1), Ok(base.clone()));
     let text = view(&base, &base, &reports).to_string();
-    assert!(text.contains("given up: node 3 has left"), "{text}");
+    assert!(text.contains("abandoned: node 3 has left"), "{text}");
     assert!(!text.contains("force-single"), "{text}");
 }
 
@@ -130,8 +130,8 @@ fn a_refusal_is_no_silence() {
         (ObstacleKind::Token, "set RNACOS_CLUSTER_TOKEN on node 2"),
         (ObstacleKind::Tls, "RNACOS_PEER_TLS"),
         (ObstacleKind::Version, "a version"),
-        (ObstacleKind::OtherCluster, "another node answers"),
-        (ObstacleKind::Busy, "look again"),
+        (ObstacleKind::OtherCluster, "a different node responds"),
+        (ObstacleKind::Busy, "retry in a few seconds"),
     ] {
         let mut reports = heard([odd.clone()]);
         reports.extend([1, 3].map(|id| (member(id), Err(obstacle(kind, "no")))));
@@ -149,7 +149,7 @@ fn a_refusal_is_no_silence() {
     let text = view(&leader, &leader, &reports).to_string();
     assert!(text.contains("refuses: other token"), "{text}");
     assert!(
-        text.contains("node 2 runs, but has another cluster token"),
+        text.contains("node 2 is running but has a different cluster token"),
         "{text}"
     );
     assert!(!text.contains("cluster remove"), "{text}");
@@ -164,8 +164,8 @@ fn a_cluster_is_given_up_only_if_nobody_can_be_reached() {
     reports.push((member(2), Err(obstacle(ObstacleKind::Token, "no"))));
     reports.push((member(3), Err(obstacle(ObstacleKind::Silent, "refused"))));
     let text = view(&base, &base, &reports).to_string();
-    assert!(text.contains("the same secret on every node"), "{text}");
-    assert!(text.contains("node 3 does not answer"), "{text}");
+    assert!(text.contains("the same value on all nodes"), "{text}");
+    assert!(text.contains("node 3 is not responding"), "{text}");
     assert!(!text.contains("force-single"), "{text}");
 }
 
@@ -178,10 +178,10 @@ fn a_leader_that_only_others_reach_is_no_loss() {
     reports.extend([(member(1), silent()), (member(3), silent())]);
     let text = view(&base, &base, &reports).to_string();
     assert!(
-        text.contains("node 1 leads, but does not answer this command"),
+        text.contains("node 1 is the leader but did not respond to this command"),
         "{text}"
     );
-    assert!(text.contains("node 2 hears its leader"), "{text}");
+    assert!(text.contains("node 2 is in contact with the leader"), "{text}");
     assert!(
         !text.contains("force-single") && !text.contains("start it"),
         "{text}"
@@ -203,11 +203,11 @@ fn suspects_without_a_majority_are_one_problem() {
     assert_eq!(attention.len(), 2, "{attention:?}");
     let step = &attention[1];
     assert!(
-        step.starts_with("node 1, 2 may lack acknowledged writes"),
+        step.starts_with("node 1, 2 may be missing acknowledged writes"),
         "{step}"
     );
     assert!(
-        step.contains("does not heal by itself: follow \"All machines were rolled back\""),
+        step.contains("cannot recover automatically; follow \"All machines were rolled back\""),
         "{step}"
     );
     // If the third is down, it may be the one that has everything.
@@ -216,7 +216,7 @@ fn suspects_without_a_majority_are_one_problem() {
     reports[2].1 = Err(obstacle(ObstacleKind::Silent, "refused"));
     let attention = view(&base, &base, &reports).attention;
     assert!(
-        attention[1].contains("Start node 3 with the data it had"),
+        attention[1].contains("Start node 3 with its existing data"),
         "{attention:?}"
     );
 }
@@ -279,8 +279,8 @@ fn the_use_of_each_limit_is_shown_and_whether_a_node_may_fail() {
     let shown = view(&leader, &leader, &heard([leader.clone(), follower]));
     assert!(shown.is_well());
     let text = shown.to_string();
-    let expected = "\n\nnode 1 uses: memory 25 %, connections 70 %\nnode 2 uses: connections 40 %\n\n\
-                    - if node 1 fails, the others lack the capacity for its connections: ";
+    let expected = "\n\nnode 1 resource usage: memory 25 %, connections 70 %\nnode 2 resource usage: connections 40 %\n\n\
+                    - if node 1 fails, the other nodes do not have enough capacity for its connections: ";
     assert!(text.contains(expected), "{text}");
 }
 
@@ -289,7 +289,7 @@ fn members_with_a_dns_port_have_a_line() {
     let (leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
     follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
     let text = view(&leader, &leader, &heard([leader.clone(), follower])).to_string();
-    let expected = "\n\nnode 2 answers DNS: *.nacos at 10.0.0.2:5353, for namespace public\n";
+    let expected = "\n\nnode 2 serves DNS: *.nacos at 10.0.0.2:5353, for namespace public\n";
     assert!(text.ends_with(expected), "{text}");
 }
 
@@ -331,9 +331,9 @@ fn data_that_differ_are_reported_once_with_the_member_that_is_wrong() {
     assert_eq!(
         view.attention,
         [
-            "the data of node 2 differ from those of node 1, 3 since log entry 30 (equal at 29), which a majority holds: \
-             stop node 2, run `rnacos cluster remove 2` on another member, move its data folder away (it may hold writes \
-             that the others lack), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
+            "the data of node 2 differs from that of node 1, 3 since log entry 30 (last identical at entry 29), which \
+             matches the majority: stop node 2, run `rnacos cluster remove 2` on another member, move its data directory \
+             away (it may contain writes that the other nodes do not have), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
         ]
     );
     assert_eq!(view.members[1].state, "differs from the majority");

@@ -122,9 +122,9 @@ mod tests {
         let before = [("a", "1", true), ("a", "2", true), ("a", "", true)];
         assert_eq!(
             result(&before, &[("a", "1", false), ("a", "2", true), ("a", "", true)]),
-            "2 of 3 clients that listen have it; not yet: a (connection 1)"
+            "listeners with the new version: 2 of 3; pending: a (connection 1)"
         );
-        assert_eq!(result(&before, &before), "3 of 3 clients that listen have it");
+        assert_eq!(result(&before, &before), "listeners with the new version: 3 of 3");
     }
 
     #[test]
@@ -132,15 +132,15 @@ mod tests {
         let before = [("a", "1", true), ("a", "2", true), ("b", "", true)];
         assert_eq!(
             result(&before, &[("a", "1", true), ("b", "", true)]),
-            "2 of 3 clients that listen have it; not yet: a (connection 2) (it no longer listens)"
+            "listeners with the new version: 2 of 3; pending: a (connection 2) (no longer listening)"
         );
         assert_eq!(
             result(&before, &[("a", "1", true), ("a", "7", true), ("b", "", true)]),
-            "3 of 3 clients that listen have it"
+            "listeners with the new version: 3 of 3"
         );
         assert_eq!(
             result(&before, &[("a", "1", true), ("a", "2", true)]),
-            "2 of 3 clients that listen have it; not yet: b (it no longer listens)"
+            "listeners with the new version: 2 of 3; pending: b (no longer listening)"
         );
     }
 
@@ -148,7 +148,7 @@ mod tests {
     fn a_new_listener_counts_as_well() {
         assert_eq!(
             result(&[], &[("a", "1", false)]),
-            "0 of 1 clients that listen have it; not yet: a (connection 1)"
+            "listeners with the new version: 0 of 1; pending: a (connection 1)"
         );
     }
 }

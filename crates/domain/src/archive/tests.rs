@@ -310,7 +310,7 @@ fn an_export_without_a_hit_differs_from_a_lost_list() {
     let list = (".metadata.yml", "metadata: []\n");
     assert_eq!(told(&[list]), ".metadata.yml: it lists no configs");
     let lost = told(&[("g/a", "1"), (".metadata.yml", "")]);
-    assert_eq!(lost, ".metadata.yml: it lists none of the files in the archive");
+    assert_eq!(lost, ".metadata.yml: none of the files in the archive are listed");
 }
 
 #[test]
@@ -322,7 +322,7 @@ fn damage_and_bombs_are_told() {
     let file = written(Form::V2, &[(about("g", "a"), &"x".repeat(10_000))]);
     let mut archive = open(file.clone()).expect("an archive");
     let told = archive.config(0, 9_999).unwrap_err();
-    assert!(told.contains("more than 9999 bytes"), "{told}");
+    assert!(told.contains("exceeds 9999 bytes"), "{told}");
     // Property: after changing any single byte, reading gives the same contents or an error.
     for place in 0..file.len() {
         let mut damaged = file.to_vec();
@@ -357,7 +357,7 @@ fn a_list_in_another_encoding_is_refused() {
     let opened = open(zip.finish().expect("a file").into_inner().into());
     assert_eq!(
         opened.unwrap_err(),
-        Unreadable::Manifest(".metadata.yml: the file is not UTF-8".to_owned())
+        Unreadable::Manifest(".metadata.yml: the file is not valid UTF-8".to_owned())
     );
 }
 

@@ -108,11 +108,11 @@ mod tests {
         let ours = [served(1, 2.0, true), served(2, 1.0, true)];
         assert_eq!(
             difference(&theirs, &ours, |_| false).as_deref(),
-            Some("10.0.0.1:1:DEFAULT has the weight 1 there and 2 here; 1 more differ")
+            Some("10.0.0.1:1:DEFAULT has weight 1 in the remote registry and 2 in the local cluster (and 1 more with differences)")
         );
         assert_eq!(
             difference(&theirs, &ours, |_| true).as_deref(),
-            Some("10.0.0.1:2:DEFAULT is served only here")
+            Some("10.0.0.1:2:DEFAULT is served only by the local cluster")
         );
     }
 

@@ -192,7 +192,7 @@ async fn a_panic_of_the_core_fails_the_node() {
     assert!(node.inbox.deliver(vec![question]));
     let reason = node.failure().await;
     assert!(
-        reason.contains("the core") && reason.contains("a message to 2"),
+        reason.contains("the raft core") && reason.contains("a message to 2"),
         "{reason}"
     );
     node.stop().await;

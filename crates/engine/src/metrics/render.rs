@@ -146,7 +146,7 @@ rnacos_raft_term 3
 # TYPE rnacos_raft_role gauge
 rnacos_raft_role{role=\"leader\"} 1
 rnacos_raft_role{role=\"a\\\"b\\\\c\\n\"} 0
-# HELP rnacos_log_sync_duration_seconds Time to write and sync a batch of the log.
+# HELP rnacos_log_sync_duration_seconds Time to write and fsync a batch of log entries.
 # TYPE rnacos_log_sync_duration_seconds histogram
 rnacos_log_sync_duration_seconds_bucket{x=\"y\",le=\"0.001\"} 1
 rnacos_log_sync_duration_seconds_bucket{x=\"y\",le=\"1\"} 3

@@ -312,7 +312,7 @@ mod tests {
         let mistakes = parse(b"# c\nA=\xc2\xb7\xbe\xb6\n").unwrap_err();
         assert_eq!(
             mistakes[0].to_string(),
-            "line 2: the value of A is not UTF-8: save the file as UTF-8"
+            "line 2: the value of A is not valid UTF-8: save the file as UTF-8"
         );
     }
 

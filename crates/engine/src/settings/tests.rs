@@ -191,9 +191,9 @@ fn every_mistake_is_reported_at_once_with_name_value_and_expectation() {
     ];
     assert_eq!(names, expected);
     let text = Mistakes(wrong).to_string();
-    assert!(text.starts_with("5 settings are wrong:\n"), "{text}");
+    assert!(text.starts_with("5 invalid settings:\n"), "{text}");
     assert!(
-        text.contains("  RNACOS_HTTP_PORT=abc (environment): a port (0 to 65535) is expected\n"),
+        text.contains("  RNACOS_HTTP_PORT=abc (environment): expected a port (0 to 65535)\n"),
         "{text}"
     );
     assert!(text.contains("RNACOS_CONFIG_MAX_CONTENT=11MiB (flag)"), "{text}");
@@ -218,7 +218,7 @@ fn a_cluster_has_a_name_in_any_language_and_a_colour() {
     }
     for wrong in ["1a7f37", "#1a7f3", "#1a7f377", "#1a7f3g", "red", "#éab7"] {
         let wrong = mistakes(invoke(&[], &[("RNACOS_CLUSTER_COLOUR", wrong)], ""));
-        assert_eq!(wrong[0].expected, "a colour such as #1a7f37 is expected");
+        assert_eq!(wrong[0].expected, "expected a colour such as #1a7f37");
     }
 }
 
@@ -250,9 +250,9 @@ fn unknown_and_untaken_names_warn() {
     assert_eq!(
         warnings,
         [
-            "RNACOS_GMT_OFFSET_HOURS is not taken: logs are in UTC",
-            "RNACOS_HTTP_PROT is not a setting of this server; do you mean RNACOS_HTTP_PORT?",
-            "RNACOS_NONSENSE is not a setting of this server",
+            "RNACOS_GMT_OFFSET_HOURS is ignored: logs are in UTC",
+            "unknown setting RNACOS_HTTP_PROT; did you mean RNACOS_HTTP_PORT?",
+            "unknown setting RNACOS_NONSENSE",
         ]
     );
 }
@@ -265,7 +265,7 @@ fn a_single_quote_around_a_value_is_reported() {
         invoke(&here, &given, "").unwrap().warnings
     };
     for value in ["\"/data", "/data'", "\"/data'"] {
-        let rest = "has a quote without its counterpart, which counts as a part of the value";
+        let rest = "has an unmatched quote, which is treated as part of the value";
         assert_eq!(warnings(value), [format!("RNACOS_DATA_DIR={value} {rest}")]);
     }
     for value in ["/data", "\"/data\"", "'/data'", "/o'brien/data"] {
@@ -282,10 +282,10 @@ fn names_in_other_spellings_are_reported() {
     assert_eq!(
         invocation.warnings,
         [
-            "RNACOS-GRPC-PORT does nothing: it is written RNACOS_GRPC_PORT",
-            "RNACO_DATA_DIR is not a setting of this server; do you mean RNACOS_DATA_DIR?",
-            "rnacos.http.port does nothing: it is written RNACOS_HTTP_PORT",
-            "rnacos_http_port does nothing: it is written RNACOS_HTTP_PORT",
+            "RNACOS-GRPC-PORT has no effect: the correct spelling is RNACOS_GRPC_PORT",
+            "unknown setting RNACO_DATA_DIR; did you mean RNACOS_DATA_DIR?",
+            "rnacos.http.port has no effect: the correct spelling is RNACOS_HTTP_PORT",
+            "rnacos_http_port has no effect: the correct spelling is RNACOS_HTTP_PORT",
         ]
     );
 }
@@ -302,11 +302,11 @@ fn values_that_nobody_replaced_are_reported() {
         .warnings;
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(
-        warnings[0].starts_with("env01, line 1: RNACOS_DATA_DIR has a variable"),
+        warnings[0].starts_with("env01, line 1: the value of RNACOS_DATA_DIR contains a variable"),
         "{warnings:?}"
     );
     assert!(
-        warnings[1].starts_with("RNACOS_RAFT_NODE_ADDR=$(POD_IP):9848 has"),
+        warnings[1].starts_with("RNACOS_RAFT_NODE_ADDR=$(POD_IP):9848 contains a variable"),
         "{warnings:?}"
     );
 }
@@ -315,7 +315,7 @@ fn values_that_nobody_replaced_are_reported() {
 fn who_listens_to_everybody_is_warned_and_print_settings_says_so() {
     let printed = |arguments: &[&str]| invoke(arguments, &[], "").unwrap().printed;
     let open = printed(&[]);
-    assert!(open.contains("\n# warning: everybody who reaches"), "{open}");
+    assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
     assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
     // Values, and not how they are found.
     assert!(open.contains("# RNACOS_GRPC_PORT: 9848 (default)\n"), "{open}");
@@ -359,7 +359,7 @@ fn a_named_file_must_be_there_and_readable() {
     let wrong = mistakes(invoke(&["-e", "missing"], &[], ""));
     assert_eq!(wrong[0].name, "missing");
     let wrong = mistakes(invoke(&["-e", "env01"], &[], "A=1\nnonsense\n"));
-    assert_eq!(wrong[0].expected, "line 2: KEY=VALUE is expected");
+    assert_eq!(wrong[0].expected, "line 2: expected KEY=VALUE");
 }
 
 #[test]
@@ -490,7 +490,7 @@ fn an_old_secret_in_the_shell_is_reported() {
     };
     let found = warnings("the-old-one");
     assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].starts_with("RNACOS_CLUSTER_TOKEN is not the same in env01 and in the environment"));
+    assert!(found[0].starts_with("RNACOS_CLUSTER_TOKEN in env01 is overridden by a different value in the environment"));
     assert!(!found[0].contains("the-"), "a secret is shown");
     assert!(warnings("the-new-one").is_empty());
     assert!(warnings("\"the-new-one\"").is_empty());

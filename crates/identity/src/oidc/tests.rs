@@ -274,7 +274,7 @@ async fn whoever_claims_to_be_another_provider_is_not_asked() {
     let logins = OidcLogins::new(&settings, None).unwrap();
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
-    assert!(why.ends_with("set exactly this text"), "{why}");
+    assert!(why.ends_with("set exactly that value"), "{why}");
 }
 
 #[tokio::test]
@@ -290,7 +290,7 @@ async fn errors_show_no_secret() {
     assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(
-        why.contains("refuses the client id") && !why.contains("hunter2"),
+        why.contains("rejected this server's client ID") && !why.contains("hunter2"),
         "{why}"
     );
 }
@@ -367,7 +367,7 @@ async fn a_wrong_secret_is_not_the_fault_of_the_person() {
         assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
         let why = logins.failure.lock().unwrap().clone().unwrap();
         assert!(
-            why.ends_with(&format!("secret of this server ({error}: not ***)")),
+            why.ends_with(&format!("client secret ({error}: not ***)")),
             "{why}"
         );
     }

@@ -194,7 +194,7 @@ mod tests {
                 "rules": {"namespaceId": "prod", "rules": []}}),
             texts: json!([]),
         };
-        let end = "rules for approvals in prod\n-*/*.yaml: 2 approvals\n+no approvals are needed\n";
+        let end = "approval rules for namespace prod\n-*/*.yaml: 2 approvals\n+no approval required\n";
         assert!(review.text().ends_with(end), "{}", review.text());
     }
 }

@@ -174,16 +174,16 @@ fn what_skill_md_lacks_is_named() {
         (b"---\ndescription: a\nname: A b\n---\n", "line 3: the name"),
         (
             b"---\nname: a\ndescription: one\nand two\n---\n",
-            "line 4: this is not YAML",
+            "line 4: invalid YAML",
         ),
         (
             b"---\nname: a\ndescription: caf\xe9\n---\n",
-            "line 3: this is not UTF-8",
+            "line 3: invalid UTF-8",
         ),
-        (b"\xff\xfe-\0-\0-\0", "line 1: this is not UTF-8"),
+        (b"\xff\xfe-\0-\0-\0", "line 1: invalid UTF-8"),
         (
             b"---\nname: a\ndescription: b\nversion: 2026.03.01\n---\n",
-            "line 4: the version",
+            "line 4: version",
         ),
     ] {
         let refused = of_main(main)

@@ -270,7 +270,7 @@ fn given_times_for_one_config_follow_each_other_in_whatever_order_they_were_set(
     assert!(
         cluster
             .warnings(last)
-            .starts_with(&format!("proposal {second} changes"))
+            .starts_with(&format!("proposal {second} is scheduled to change"))
     );
     for (id, at_ms) in [(first, 10), (second, 20), (last, 30)] {
         assert!(!cluster.shown(last).is_outdated);

@@ -47,7 +47,7 @@ async fn a_copy_is_refused_while_the_original_answers() {
         })
         .await;
     let told = warning(&caller, &why).expect("a warning");
-    assert!(told.contains("two processes run as node 2"), "{told}");
+    assert!(told.contains("two processes are running as node 2"), "{told}");
     assert!(told.contains("Do not remove node 2"), "{told}");
     // The original process can always open further connections.
     assert_eq!(refusal(&node, &process(5, 0xa)).await, None);

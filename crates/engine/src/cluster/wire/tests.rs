@@ -81,7 +81,7 @@ fn a_frame_beyond_the_limit_is_refused_by_both_sides() {
 
     let length = (FRAME_BYTES_MAX as u32 + 1).to_be_bytes();
     let result = Unframer::default().feed(&length, |_| Ok(()));
-    assert_eq!(result, Err(DecodeError::Malformed("a frame longer than 16 MiB")));
+    assert_eq!(result, Err(DecodeError::Malformed("the frame exceeds 16 MiB")));
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn more_values_than_are_ever_sent_are_refused_before_they_are_taken_apart() {
             proposals: vec![pb::Proposal::default(); count],
         })
     };
-    let too_many = DecodeError::Malformed("more values in one message than are ever sent");
+    let too_many = DecodeError::Malformed("too many values in one message");
     assert!(decode(&frame(forward(VALUES_MAX))).is_ok());
     assert_eq!(decode(&frame(forward(VALUES_MAX + 1))), Err(too_many.clone()));
     assert_eq!(decode(&frame(forward(8_000_000))), Err(too_many.clone()));
@@ -132,7 +132,7 @@ fn more_values_than_are_ever_sent_are_refused_before_they_are_taken_apart() {
     assert!(decode(&frame(readers(raft::Config::default().readers_max))).is_ok());
     assert_eq!(
         decode(&frame(readers(500_000))),
-        Err(DecodeError::Malformed("a head larger than any that is sent"))
+        Err(DecodeError::Malformed("the message header exceeds the size limit"))
     );
 }
 
@@ -178,8 +178,8 @@ fn entries_must_be_contiguous_and_chained() {
     let other = Entry::seal(good.entries[1].id, EntryKind::Command, Bytes::new(), Checksum(1));
     unchained.entries[1] = other;
     for (append, why) in [
-        (gap, "entries that are not contiguous"),
-        (unchained, "entries that are not chained"),
+        (gap, "log entries are not contiguous"),
+        (unchained, "log entries do not form a checksum chain"),
     ] {
         let mut out = BytesMut::new();
         let message = Message {

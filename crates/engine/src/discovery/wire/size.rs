@@ -126,7 +126,7 @@ mod tests {
         let empty = changes(vec![pb::Delta::default(); count]);
         assert_eq!(
             check(&empty, &DISTRO),
-            Err(WireError::Impossible("more values than are ever sent"))
+            Err(WireError::Impossible("too many values"))
         );
         // The smallest realistic change: one letter for each text, and ten pairs of metadata.
         let pair = pb::Pair {
