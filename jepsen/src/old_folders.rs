@@ -151,7 +151,7 @@ async fn put_an_old_copy_back(
     // The old copy and one other node are a majority, but must not accept writes without the third node.
     cluster.nodes[2].start()?;
     cluster.nodes[1].start()?;
-    let told = says(&mut cluster.nodes[2], "is an older copy of itself").await;
+    let told = says(&mut cluster.nodes[2], "is an outdated copy").await;
     report.demand(told, || {
         "node 3 did not detect that its data directory is an outdated copy".to_owned()
     });

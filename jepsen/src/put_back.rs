@@ -108,7 +108,7 @@ async fn alarm(server: &Path, cluster: &Cluster) -> Option<String> {
     for node in &cluster.nodes {
         let said = status(server, node).await.unwrap_or_default();
         let line = said.lines().find(|line| {
-            let words = ["differ", "lost", " copy", "conflict"];
+            let words = ["differ", "lost", "outdated copy", "conflict"];
             line.starts_with('!') && words.iter().any(|word| line.contains(word))
         });
         if let Some(line) = line {

@@ -107,10 +107,7 @@ async fn fill_and_empty(
         fitted.push(count);
     }
     // History is only given up for writes. If it leaves no room for a snapshot, the node must say so, and go on with more.
-    if nodes[0]
-        .said()
-        .contains("failed to write snapshot; will retry")
-    {
+    if nodes[0].said().contains("failed to write snapshot; will retry") {
         let said = nodes[0].said();
         anyhow::ensure!(
             said.contains("free up space on the volume"),

@@ -182,7 +182,9 @@ mod tests {
         }
         let line = gone.line().expect("somebody is gone");
         assert!(
-            line.ends_with(r#"1 from "forged\nline" (no message for 1 s, send queue blocked for 300 s), and 9997 more"#),
+            line.ends_with(
+                r#"1 from "forged\nline" (no message for 1 s, send queue blocked for 300 s), and 9997 more"#
+            ),
             "{line}"
         );
         assert!(line.len() < 300 && gone.count == 10_000);

@@ -312,7 +312,7 @@ impl PeerService for Peers {
         }
         let boot = self.local.get().boot;
         tracing::error!(
-            "this data directory is an older copy of itself: its boot number is {boot}, but node {reported_by} has \
+            "this data directory is an outdated copy: its boot number is {boot}, but node {reported_by} has \
              already seen boot number {seen}. Acknowledged writes may be missing, so this node restarts as suspect \
              and catches up from the other members"
         );

@@ -66,7 +66,10 @@ mod tests {
         let logged = std::fs::read_to_string(file.path()).expect("text");
         let lines: Vec<_> = logged.lines().collect();
         assert_eq!(lines.len(), 3, "{logged}");
-        for (line, word) in lines.iter().zip(["broken", "reading succeeded after earlier failures", "full"]) {
+        for (line, word) in lines
+            .iter()
+            .zip(["broken", "reading succeeded after earlier failures", "full"])
+        {
             assert!(line.contains(word), "{logged}");
         }
     }

@@ -207,7 +207,7 @@ pub enum OpenError {
         folder: PathBuf,
     },
     /// The log of another member cannot be appended to that of this node.
-    #[error("cannot use the log {path}: {reason}; nothing was changed")]
+    #[error("the log {path} is unusable: {reason}; nothing was changed")]
     UnusableLog {
         /// The other log.
         path: PathBuf,

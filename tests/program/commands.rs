@@ -228,7 +228,11 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
     let overlapping = edit(folder);
     let told = String::from_utf8_lossy(&overlapping.stderr).into_owned();
     assert!(told.contains("still has conflict markers"), "{told}");
-    let kept = told.split("Your changes are saved in ").nth(1).expect("a path").trim();
+    let kept = told
+        .split("Your changes are saved in ")
+        .nth(1)
+        .expect("a path")
+        .trim();
     assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
     fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
     assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(5, 1));
@@ -424,7 +428,10 @@ fn a_publish_waits_for_those_who_listen() {
     let (folder, node) = started();
     let folder = folder.path();
     fs::write(folder.join("a"), "a: 1").expect("a file");
-    assert!(run(folder, &["config", "put", "a.yaml", "a", "--wait"]).contains("listeners with the new version: 0 of 0"));
+    assert!(
+        run(folder, &["config", "put", "a.yaml", "a", "--wait"])
+            .contains("listeners with the new version: 0 of 0")
+    );
     // This client listens, but does not read the config after a notification.
     let md5 = domain::model::Md5::of(b"a: 1").hex();
     let listened = format!("Listening-Configs=a.yaml%02DEFAULT_GROUP%02{}%01", md5.as_str());

@@ -79,7 +79,11 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
         ("/nacos/v2/console/health/liveness", 200, "ok"),
         ("/nacos/actuator/health/liveness", 200, "UP"),
         ("/nacos/actuator/health/readiness", 503, "DOWN"),
-        ("/nacos/v3/admin/core/state/readiness", 500, "is waiting for these nodes"),
+        (
+            "/nacos/v3/admin/core/state/readiness",
+            500,
+            "is waiting for these nodes",
+        ),
         (
             "/health",
             503,

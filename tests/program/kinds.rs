@@ -339,7 +339,7 @@ async fn copied(
         let kind = thing.kind;
         let other_words = match kind {
             StoredKind::History => "config history",
-            StoredKind::Variant => "gray version beta of",
+            StoredKind::Variant => "variant beta of",
             StoredKind::Namespace => "namespace source: without",
             _ => kind.name(),
         };

@@ -242,6 +242,9 @@ fn a_restore_without_the_secret_tells_how_applications_go_on() {
     let folder = folder.path();
     settle(folder);
     let told = run(folder, &["restore", EARLIER], "");
-    assert!(told.contains("Restart running applications that use authentication"), "{told}");
+    assert!(
+        told.contains("Restart running applications that use authentication"),
+        "{told}"
+    );
     assert!(told.contains("RNACOS_TOKEN_SECRET_KEY"), "{told}");
 }

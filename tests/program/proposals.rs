@@ -180,8 +180,14 @@ async fn all_effects_of_a_proposal_are_shown() {
                 "encryptedDataKey: \"\" -> \"k\"",
             ][..],
         ),
-        (variant, &["/a, gray version b", "grayRuleExp: \"\" -> \"10.0.0.7\""]),
-        (json!({"grayName": "b"}), &["/a, gray version b\nthe config would be deleted"]),
+        (
+            variant,
+            &["/a, gray version b", "grayRuleExp: \"\" -> \"10.0.0.7\""],
+        ),
+        (
+            json!({"grayName": "b"}),
+            &["/a, gray version b\nthe config would be deleted"],
+        ),
     ] {
         let id = site.save(&site.rita, None, change).await;
         let shown = site.run(&site.will, &format!("proposals {id}"));

@@ -219,7 +219,10 @@ async fn a_name_with_a_password_here_is_only_checked_here() {
         &admin,
     )
     .await;
-    assert!(last.body.contains("cannot remove the last administrator"), "{last:?}");
+    assert!(
+        last.body.contains("cannot remove the last administrator"),
+        "{last:?}"
+    );
     door.close().await;
 }
 

@@ -263,7 +263,11 @@ fn files_of_no_use_are_explained() {
     for (certificate, key, expected) in [
         ("first.cert.pem", "protected.key.pem", protected),
         ("first.cert.pem", "protected-old.key.pem", protected),
-        ("first.cert.pem", "second.key.pem", "does not match the private key"),
+        (
+            "first.cert.pem",
+            "second.key.pem",
+            "does not match the private key",
+        ),
         ("first.key.pem", "first.cert.pem", "are the files swapped"),
         (
             "first.cert.pem",

@@ -237,10 +237,7 @@ async fn a_transfer_file_is_uploaded() {
     );
     assert!(with(&done, "created").contains(&"user ci_bot"), "{done:#}");
     let other = upload(b"PK").await;
-    assert_eq!(
-        other["report"]["brokenOff"],
-        "not an r-nacos transfer file"
-    );
+    assert_eq!(other["report"]["brokenOff"], "not an r-nacos transfer file");
     door.close().await;
 }
 

@@ -595,6 +595,10 @@ async fn thousands_of_configs_are_exported_by_a_form_and_rows_count_variants() {
         )
         .await;
     assert_eq!(answer.status, 400, "{}", answer.body);
-    assert!(answer.body.contains("in more than one namespace"), "{}", answer.body);
+    assert!(
+        answer.body.contains("in more than one namespace"),
+        "{}",
+        answer.body
+    );
     door.close().await;
 }

@@ -204,7 +204,10 @@ async fn only_an_account_that_is_gone_loses_its_approval() {
         assert_eq!(answer.status, 403, "{answer:?}");
     }
     admin.until(&id, |one| one["given"] == 2).await;
-    says(approvers[2].decide("approve", &id).await, "you do not have write permission");
+    says(
+        approvers[2].decide("approve", &id).await,
+        "you do not have write permission",
+    );
     for approver in &approvers[..2] {
         approver.decide("approve", &id).await.expect("it still counts");
     }

@@ -241,7 +241,10 @@ async fn leadership_goes_where_it_is_sent() {
     let leader = cluster.leader().await;
     let to = (1..=3).find(|id| *id != leader).expect("another one");
     let told = cluster.done(ClusterAction::Transfer { id: Some(to) }).await;
-    assert!(told.starts_with(&format!("node {to} is now the leader")), "{told}");
+    assert!(
+        told.starts_with(&format!("node {to} is now the leader")),
+        "{told}"
+    );
     assert_eq!(cluster.leader().await, to);
     let told = cluster.done(ClusterAction::Transfer { id: Some(to) }).await;
     assert_eq!(told, format!("node {to} is already the leader"));

@@ -320,7 +320,7 @@ impl Item {
         match self {
             Item::Namespace(it) => format!("namespace {}", it.id),
             Item::Config(it) => format!("config {}", it.name),
-            Item::Variant(it) => format!("gray version {} of {}", it.variant, it.config.name),
+            Item::Variant(it) => format!("variant {} of {}", it.variant, it.config.name),
             Item::User(it) => format!("user {}", it.user),
             Item::Role(it) => format!("role {} of {}", it.role, it.user),
             Item::Permission(it) => format!("permission {} {} {}", it.role, it.resource, it.action),

@@ -145,7 +145,7 @@ impl Reader<'_> {
                             ..Config::default()
                         },
                     }))),
-                    Err(why) => Left::failed(format!("gray version {variant} of {name}"), why),
+                    Err(why) => Left::failed(format!("variant {variant} of {name}"), why),
                 },
                 Ok(_) => continue,
                 Err(why) => Left::because(format!("a gray version of {name}"), why),

@@ -244,7 +244,10 @@ fn a_file_of_another_kind_is_named() {
     };
     assert!(refused(b"PK\x03\x04").contains("rnacos import zip"));
     for other in [&b""[..], b"naco", b"SQLite f", b"a: 1\n"] {
-        assert!(refused(other).contains("not an r-nacos transfer file"), "{other:?}");
+        assert!(
+            refused(other).contains("not an r-nacos transfer file"),
+            "{other:?}"
+        );
     }
 
     // Archives that hold no data folder, two of them, and a part of one.

@@ -175,7 +175,11 @@ mod tests {
                 r#"{"code":19021,"msg":"sign match fail"}"#,
                 Some("the receiver returned code 19021: sign match fail"),
             ),
-            (Format::WeCom, "<html>", Some("the response of the receiver contains no code")),
+            (
+                Format::WeCom,
+                "<html>",
+                Some("the response of the receiver contains no code"),
+            ),
             (Format::Slack, "ok", None),
             (Format::Plain, "", None),
         ] {

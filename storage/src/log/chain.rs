@@ -72,7 +72,7 @@ impl Chain {
         if entry.kind == EntryKind::Configuration {
             let configuration = Configuration::decode(&entry.payload);
             let configuration = configuration
-                .map_err(|error| format!("entry {key} contains an invalid membership: {error}"))?;
+                .map_err(|error| format!("the membership in entry {key} is corrupt: {error}"))?;
             self.memberships.push((entry.id.index, configuration));
         }
         if self.terms.last().is_none_or(|(_, term)| *term != entry.id.term) {

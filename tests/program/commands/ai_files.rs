@@ -169,10 +169,7 @@ fn the_mcp_registry_shows_a_server_json_again() {
     for (more, said) in [
         (r#""name": null"#, "is missing the field name"),
         (r#""skills": []"#, "line 2: this file is an agent card"),
-        (
-            r#""protocol": "streamable-http""#,
-            "line 2: unsupported protocol",
-        ),
+        (r#""protocol": "streamable-http""#, "line 2: unsupported protocol"),
         (
             r#""toolsSpecification": {}"#,
             "line 2: unknown field toolsSpecification",

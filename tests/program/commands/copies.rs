@@ -112,7 +112,9 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     let list = folder.join("tree/.metadata.yml");
     let text = fs::read_to_string(&list).expect("a list");
     assert!(!text.contains("plain.yaml"), "it has only a text: {text}");
-    assert!(run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged"));
+    assert!(
+        run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged")
+    );
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
 
     // People edit the list, and so does everybody who publishes.
@@ -129,8 +131,9 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
     assert_eq!(whole(folder, "from"), before);
     assert!(
-        push("new")
-            .contains("+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown")
+        push("new").contains(
+            "+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown"
+        )
     );
 
     // A list as Nacos and people write it.

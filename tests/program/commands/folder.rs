@@ -83,7 +83,9 @@ fn a_namespace_that_is_not_there_empties_no_folder() {
         assert!(told.contains(why), "{told}");
     }
     assert!(refused(folder, &["config", "pull", "new", "-n", "pord"]).contains("namespace pord not found"));
-    assert!(refused(folder, &["config", "promote", "pord", "prod", "--yes"]).contains("namespace pord not found"));
+    assert!(
+        refused(folder, &["config", "promote", "pord", "prod", "--yes"]).contains("namespace pord not found")
+    );
     assert!(!folder.join("new").exists());
     assert_eq!(read(folder, "tree/DEFAULT_GROUP/app.yaml"), "a: 1\n");
     // A namespace with configs does delete the files of those that are gone.

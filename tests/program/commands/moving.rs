@@ -222,7 +222,7 @@ fn all_that_nacos_tells_arrives_in_another_one() {
         fill(&mut old.state());
         let done = report(folder, &["import", "nacos", &old.url]);
         assert_eq!(with(&done, "refused"), Vec::<&str>::new(), "{kind:?}: {done:#}");
-        assert!(with(&done, "created").contains(&"gray version beta of dev/g/a.yaml"));
+        assert!(with(&done, "created").contains(&"variant beta of dev/g/a.yaml"));
 
         // No API takes the hash of a password.
         let users = old.state().others.users.clone();
@@ -337,7 +337,10 @@ fn an_import_fails_for_a_listed_config_that_is_missing_or_no_utf8() {
     let folder = folder.path();
     let list = "metadata:\n- dataId: here\n  group: g\n- dataId: gone\n  group: g\n";
     for (files, why) in [
-        ([(".metadata.yml", list), ("g/here", "a")], "missing from the archive"),
+        (
+            [(".metadata.yml", list), ("g/here", "a")],
+            "missing from the archive",
+        ),
         ([("g/here", "a"), ("g/wide", "a\0b\0")], "UTF-16"),
     ] {
         let mut zip = zip::ZipWriter::new(fs::File::create(folder.join("some.zip")).expect("a file"));

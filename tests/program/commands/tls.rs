@@ -77,8 +77,14 @@ fn the_command_line_shows_its_certificate() {
             &["--cert-file", "mine.crt", "--key-file", "other.key"],
             "cannot be used with the private key",
         ),
-        (&["--cert-file", "mine.crt"], "mine.crt: the file contains no PEM private key"),
-        (&["--key-file", "mine.key"], "specify the certificate with --cert-file"),
+        (
+            &["--cert-file", "mine.crt"],
+            "mine.crt: the file contains no PEM private key",
+        ),
+        (
+            &["--key-file", "mine.key"],
+            "specify the certificate with --cert-file",
+        ),
         (&["--cert-file", "nosuch.crt"], "nosuch.crt: "),
     ] {
         let told = refused(folder, &with(files));

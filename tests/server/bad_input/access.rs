@@ -199,8 +199,16 @@ pub(crate) fn rows() -> Vec<Row> {
             path,
             reads: true,
             cases: vec![
-                case("password=long-enough", 400, "the setup code (parameter setupCode) is missing or wrong"),
-                case("setupCode=x", 400, "the setup code (parameter setupCode) is missing or wrong"),
+                case(
+                    "password=long-enough",
+                    400,
+                    "the setup code (parameter setupCode) is missing or wrong",
+                ),
+                case(
+                    "setupCode=x",
+                    400,
+                    "the setup code (parameter setupCode) is missing or wrong",
+                ),
             ],
         });
     }

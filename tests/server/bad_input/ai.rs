@@ -182,7 +182,11 @@ fn of_mcp_versions() -> Routes {
         (
             "POST",
             "/v3/admin/ai/mcp/redraft",
-            vec![case("mcpName=a&version=1", 400, "this server does not support reviews")],
+            vec![case(
+                "mcpName=a&version=1",
+                400,
+                "this server does not support reviews",
+            )],
         ),
         ("POST", "/v3/admin/ai/mcp/online", unknown("version=1")),
         ("POST", "/v3/admin/ai/mcp/offline", unknown("version=1")),
@@ -201,7 +205,11 @@ fn of_addresses() -> Routes {
             missing("", "mcpName"),
             missing("mcpName=a", "port"),
             missing("mcpName=a&port=1", "address"),
-            case("mcpName=a&address=a&port=x", 400, "invalid port x: expected a number"),
+            case(
+                "mcpName=a&address=a&port=x",
+                400,
+                "invalid port x: expected a number",
+            ),
             case("mcpName=a&address=a&port=1", 400, "X-Nacos-Client-Id"),
         ]
     };
@@ -322,9 +330,21 @@ fn of_skills() -> Routes {
             "DELETE",
             "/v3/admin/ai/skills/versions",
             vec![
-                case("skillName=a", 400, "exactly one of the parameters version and keep"),
-                case("skillName=a&keep=x", 400, "exactly one of the parameters version and keep"),
-                case("skillName=a&keep=1&version=1.0.0", 400, "exactly one of the parameters version and keep"),
+                case(
+                    "skillName=a",
+                    400,
+                    "exactly one of the parameters version and keep",
+                ),
+                case(
+                    "skillName=a&keep=x",
+                    400,
+                    "exactly one of the parameters version and keep",
+                ),
+                case(
+                    "skillName=a&keep=1&version=1.0.0",
+                    400,
+                    "exactly one of the parameters version and keep",
+                ),
             ],
         ),
         ("GET", "/v3/admin/ai/skills/list", pages("")),

@@ -33,7 +33,11 @@ pub(crate) fn rows() -> Vec<Row> {
         case("requests=1", 400, "requires an address or a user"),
         case("address=shop&requests=1", 400, "an IP address or a CIDR range"),
         case("address=10.0.0.1", 400, "requires a maximum number of requests"),
-        case("user=shop&connections=1", 400, "connections cannot be limited by user"),
+        case(
+            "user=shop&connections=1",
+            400,
+            "connections cannot be limited by user",
+        ),
         case(format!("user={}&writes=1", long(257)), 400, "invalid username"),
         case("user=shop&writes=1&seconds=0", 400, "at least 1 second"),
         case("user=shop&writes=-1", 400, "writes must be an integer"),
@@ -128,7 +132,11 @@ pub(crate) fn rows() -> Vec<Row> {
         vec![
             missing("url"),
             case("url=http://127.0.0.1:1&configs=both", 400, "`theirs` or `ours`"),
-            case("url=http://127.0.0.1:1&readOnly=true", 400, "specify the namespaces"),
+            case(
+                "url=http://127.0.0.1:1&readOnly=true",
+                400,
+                "specify the namespaces",
+            ),
         ],
     );
     row(
@@ -235,7 +243,11 @@ pub(crate) fn rows() -> Vec<Row> {
         row(
             "POST",
             releases,
-            vec![case("", 400, "the request body must be a JSON object with changes")],
+            vec![case(
+                "",
+                400,
+                "the request body must be a JSON object with changes",
+            )],
         );
     }
     let proposals = "/v3/console/rnacos/proposals";
@@ -243,7 +255,11 @@ pub(crate) fn rows() -> Vec<Row> {
     row(
         "POST",
         proposals,
-        vec![case("", 400, "the request body must be a JSON object with changes")],
+        vec![case(
+            "",
+            400,
+            "the request body must be a JSON object with changes",
+        )],
     );
     let decide = vec![
         missing("id"),
@@ -335,7 +351,11 @@ pub(crate) fn rows() -> Vec<Row> {
         row(verb, path, Vec::new());
     }
     for path in ["/assets/{key}", "/rnacos/assets/{key}"] {
-        row("GET", path, vec![case("", 404, "console file assets/{key} not found")]);
+        row(
+            "GET",
+            path,
+            vec![case("", 404, "console file assets/{key} not found")],
+        );
     }
     for (path, status, text) in [
         ("/v1/console/server/announcement", 400, "Invalid filename"),

@@ -318,7 +318,11 @@ fn switches() -> Vec<Case> {
             "distroThreshold can not be zero or negative: -1.0",
         ),
         case(set("limitedUrlMap", "x"), 400, "illegal limited url: x"),
-        case(set("overriddenServerStatus", "x"), 400, "invalid server status: x"),
+        case(
+            set("overriddenServerStatus", "x"),
+            400,
+            "invalid server status: x",
+        ),
         case(set("httpHealthParams", "x"), 400, "json param invalid: x"),
     ]
 }

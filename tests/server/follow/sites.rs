@@ -238,7 +238,9 @@ async fn what_was_here_before_is_not_lost() {
     .await;
     until("what exists only here is named", async || {
         let failures = data(second.address(), ROUTE).await["failures"].to_string();
-        failures.contains("old") && failures.contains("only in the local cluster") && failures.contains("gray version beta")
+        failures.contains("old")
+            && failures.contains("only in the local cluster")
+            && failures.contains("gray version beta")
     })
     .await;
     let status = data(second.address(), ROUTE).await;
@@ -317,7 +319,11 @@ async fn any_node_of_the_other_site_will_do() {
     main.take(3).stop().await;
     arrives("2").await;
     let refused = begin(stranger.address().to_string()).await;
-    assert!(refused.body.contains("finish that sync first"), "{}", refused.body);
+    assert!(
+        refused.body.contains("finish that sync first"),
+        "{}",
+        refused.body
+    );
     let refused = begin(format!("{},{}", nodes[0], stranger.address())).await;
     assert!(
         refused.body.contains("not a node of the same"),

@@ -140,7 +140,7 @@ def there_and_back(binary: Path, peer_binary: Path, folder: Path) -> str:
         file = folder / "all.data"
         there = run(binary, first, "export", "r-nacos", str(file)).report
         left = [row["what"] for row in there["leftOut"]]
-        must(left == ["gray version beta of public/DEFAULT_GROUP/gateway-routes.json"], f"left out: {there['leftOut']}")
+        must(left == ["variant beta of public/DEFAULT_GROUP/gateway-routes.json"], f"left out: {there['leftOut']}")
         peer.take(file)
 
         # The token opens the route for backups.

@@ -149,7 +149,7 @@ fn of_doubtful(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let doubtful = list(doubtful.iter().copied());
     let cause = format!(
         "node {doubtful} may be missing acknowledged writes, for example after its data directory was rolled back to \
-         an older copy, and without it there is no quorum to elect a leader"
+         an outdated copy, and without it there is no quorum to elect a leader"
     );
     if silent.is_empty() {
         return format!("{cause}. The cluster cannot recover automatically; {runbook}");

@@ -108,7 +108,9 @@ mod tests {
         let ours = [served(1, 2.0, true), served(2, 1.0, true)];
         assert_eq!(
             difference(&theirs, &ours, |_| false).as_deref(),
-            Some("10.0.0.1:1:DEFAULT has weight 1 in the remote registry and 2 in the local cluster (and 1 more with differences)")
+            Some(
+                "10.0.0.1:1:DEFAULT has weight 1 in the remote registry and 2 in the local cluster (and 1 more with differences)"
+            )
         );
         assert_eq!(
             difference(&theirs, &ours, |_| true).as_deref(),

@@ -33,13 +33,7 @@ fn an_error_has_its_line_and_column() {
             "a tab is not allowed here",
         ),
         (Format::Yaml, "a:\n\tb: 1\n", 2, 1, "a tab is not allowed here"),
-        (
-            Format::Yaml,
-            "a: 1\nb: 2\na: 3\n",
-            3,
-            1,
-            "duplicate key a",
-        ),
+        (Format::Yaml, "a: 1\nb: 2\na: 3\n", 3, 1, "duplicate key a"),
         (
             Format::Yaml,
             "a: [1, 2\nb: 3\n",

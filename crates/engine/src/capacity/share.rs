@@ -101,7 +101,11 @@ mod tests {
     fn the_others_must_have_room_for_the_clients_of_any_node() {
         assert_eq!(notice_of(&[(60, 100), (70, 100), (70, 100)]), None);
         let equal = notice_of(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
-        assert!(equal.starts_with("if node 2 fails, the other nodes do not have enough capacity for its connections"));
+        assert!(
+            equal.starts_with(
+                "if node 2 fails, the other nodes do not have enough capacity for its connections"
+            )
+        );
         let unequal = notice_of(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
         assert!(unequal.starts_with("if node 3 fails"), "{unequal}");
         assert_eq!(notice_of(&[(99, 100)]), None);

@@ -76,7 +76,7 @@ fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
         (None, Some(since)) => tracing::error!(
             since_boot = since.0,
             "this node may have lost acknowledged writes: the leader reports log entries that this node no longer \
-             has. The end of its log was corrupted, or its data directory was replaced by an older copy. Its votes \
+             has. The end of its log was corrupted, or its data directory was replaced by an outdated copy. Its votes \
              do not count until it has caught up with the leader. Check the disk"
         ),
         (Some(_), None) => tracing::warn!(
@@ -94,7 +94,7 @@ fn log_conflict(before: Option<Conflict>, now: Option<Conflict>) {
             leader_term = conflict.leader_term.0,
             leader = conflict.leader.0,
             "the committed data of this node differs from that of the leader: one of their data directories was \
-             replaced by an older copy, or data loss was accepted there. Acknowledged writes may exist only on this \
+             replaced by an outdated copy, or data loss was accepted there. Acknowledged writes may exist only on this \
              node. It keeps its data and rejects new entries from that leader. Export the data that the other nodes \
              are missing from this node, remove it with `rnacos cluster remove`, and start it on an empty data \
              directory with RNACOS_RAFT_JOIN_ADDR"

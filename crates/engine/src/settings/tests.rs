@@ -490,7 +490,11 @@ fn an_old_secret_in_the_shell_is_reported() {
     };
     let found = warnings("the-old-one");
     assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].starts_with("RNACOS_CLUSTER_TOKEN in env01 is overridden by a different value in the environment"));
+    assert!(
+        found[0].starts_with(
+            "RNACOS_CLUSTER_TOKEN in env01 is overridden by a different value in the environment"
+        )
+    );
     assert!(!found[0].contains("the-"), "a secret is shown");
     assert!(warnings("the-new-one").is_empty());
     assert!(warnings("\"the-new-one\"").is_empty());

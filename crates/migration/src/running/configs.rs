@@ -27,7 +27,7 @@ impl Reader<'_> {
         match all.unwrap_or(0).saturating_sub(variants) {
             0 => Ok(()),
             count => {
-                let what = format!("gray versions without a stable version in {id} ({count})");
+                let what = format!("variants of {id} without a formal config ({count})");
                 self.hand(Left::because(what, "not listed by the source's API"))
                     .await
             }
@@ -69,7 +69,7 @@ impl Reader<'_> {
         for mut it in variants {
             // Not every version tells the MD5 of a variant, which shows whether it was decrypted.
             if it.config.is_decrypted || was_decrypted {
-                let what = format!("gray version {} of {name}", it.name);
+                let what = format!("variant {} of {name}", it.name);
                 if !self.decrypts {
                     self.notice(Topic::LeftEncrypted, &what).await?;
                     self.hand(Left::failed(what, "Nacos returns it only in decrypted form"))
@@ -91,7 +91,7 @@ impl Reader<'_> {
         }
         match self.client.variants(name.key()).await {
             Err(ClientError::Refused(why)) => {
-                self.hand(Left::failed(format!("gray version beta of {name}"), why))
+                self.hand(Left::failed(format!("variant beta of {name}"), why))
                     .await?;
                 Ok(None)
             }
@@ -121,7 +121,7 @@ impl Reader<'_> {
 fn variant(name: Name, it: client::Variant) -> Found {
     let rule = match serde_json::from_value::<Rule>(it.rule) {
         Ok(rule) => rule,
-        Err(error) => return Left::because(format!("gray version {} of {name}", it.name), error.to_string()),
+        Err(error) => return Left::because(format!("variant {} of {name}", it.name), error.to_string()),
     };
     Found::Item(Item::Variant(Box::new(Variant {
         variant: it.name,

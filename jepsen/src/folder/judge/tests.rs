@@ -62,7 +62,10 @@ fn no_start_may_lie_panic_crash_or_hang() {
         (runs(Served::Wrong("404".into()), DAMAGED), "incorrect response"),
         (ends("thread 'main' panicked at open.rs:1\ndamaged"), "panicked"),
         (ending(End::Ended(None)), "crashed"),
-        (ending(End::Ended(Some(0))), "exited with code 0 instead of running"),
+        (
+            ending(End::Ended(Some(0))),
+            "exited with code 0 instead of running",
+        ),
         (ending(End::IgnoredSigterm), "hangs"),
         (ending(End::Runs), "neither serves requests nor exits"),
     ];
@@ -111,7 +114,11 @@ fn a_refusal_names_the_stray_file_or_the_missing_right() {
         of(Fault::Unreadable("mark".into())),
     );
     accepts(&stray, &seen(&[ends("remove db/wal/.nfs1"), serves()]));
-    rejects(&stray, &seen(&[ends("Unrecoverable"), serves()]), "does not mention");
+    rejects(
+        &stray,
+        &seen(&[ends("Unrecoverable"), serves()]),
+        "does not mention",
+    );
     accepts(&unreadable, &seen(&[ends("mark: Permission denied"), serves()]));
     rejects(
         &unreadable,
@@ -155,7 +162,11 @@ fn a_member_heals_and_leaves_the_others_running() {
 fn a_lone_node_that_refuses_says_why_and_has_deleted_nothing() {
     let case = damaged(Shape::LoneCut, Damage::Missing);
     accepts(&case, &seen(&[ends(DAMAGED)]));
-    rejects(&case, &seen(&[ends("Error: Unrecoverable")]), "does not report the cause");
+    rejects(
+        &case,
+        &seen(&[ends("Error: Unrecoverable")]),
+        "does not report the cause",
+    );
     rejects(&case, &seen(&[serves(), ends(DAMAGED)]), "after a restart");
     let mut wrong = seen(&[ends(DAMAGED)]);
     wrong.lost.push("wal/0.jnl".into());
@@ -174,7 +185,11 @@ fn a_lone_node_that_serves_tells_of_damage_that_stays() {
     let case = damaged(Shape::Lone, Damage::History);
     let partly = |said| runs(Served::Configs("500".into()), said);
     accepts(&case, &seen(&[partly(DAMAGED), partly("")]));
-    rejects(&case, &seen(&[partly(""), partly("")]), "does not report the corruption");
+    rejects(
+        &case,
+        &seen(&[partly(""), partly("")]),
+        "does not report the corruption",
+    );
     let mut silent = seen(&[serves(), serves()]);
     silent.damaged_table_stays = true;
     rejects(&case, &silent, "does not report the corruption");

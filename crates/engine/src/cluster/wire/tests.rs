@@ -132,7 +132,9 @@ fn more_values_than_are_ever_sent_are_refused_before_they_are_taken_apart() {
     assert!(decode(&frame(readers(raft::Config::default().readers_max))).is_ok());
     assert_eq!(
         decode(&frame(readers(500_000))),
-        Err(DecodeError::Malformed("the message header exceeds the size limit"))
+        Err(DecodeError::Malformed(
+            "the message header exceeds the size limit"
+        ))
     );
 }
 
