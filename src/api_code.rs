@@ -1,19 +1,19 @@
-//! Converts errors into the answers of each API version: HTTP status, Nacos code and text. No other module does this.
-//! Texts and statuses were recorded from Nacos 2.5.1 wherever it has an answer for the case.
+//! Converts errors into the responses of each API version: HTTP status, Nacos code and message. No other module does
+//! this. Messages and statuses were recorded from Nacos 2.5.1 wherever it has a response for the case.
 //!
 //! # Definite and unknown results
-//! If a write was refused before it was logged, the status is 503 (or 4xx): nothing was changed, and a retry is safe.
-//! If the result of a write is unknown, the status is 504, and the text says so. These must never be confused, because
-//! clients repeat a write after 503.
+//! If a write was rejected before it was appended to the log, the status is 503 (or 4xx): nothing was changed, and a
+//! retry is safe. If the outcome of a write is unknown, the status is 504, and the message says so. These must never be
+//! confused, because clients retry a write after 503.
 
 use std::borrow::Cow;
 
 use engine::error::{AiRefusal, Error, NamingRefusal};
 
-/// Maximum length of an error text in characters; longer input of the client is truncated. The longest names that Nacos
+/// Maximum length of an error message in characters; longer client input is truncated. The longest names that Nacos
 /// allows fit.
 const TEXT_CHARS_MAX: usize = 1_024;
-/// Maximum length in characters of a value that is repeated twice or escaped.
+/// Maximum length in characters of a value that is echoed twice or escaped.
 const QUOTED_CHARS_MAX: usize = 256;
 
 /// An error as plain text with a status, for API v1.
@@ -32,13 +32,13 @@ pub struct CodedError {
     pub status: u16,
     /// Nacos code (nacos-protocol.md, "Errors").
     pub code: i32,
-    /// Short text for the code.
+    /// Short message for the code.
     pub message: &'static str,
-    /// Detailed text.
+    /// Detailed message.
     pub data: String,
 }
 
-/// HTTP status of an error for which no answer was recorded.
+/// HTTP status of an error for which no Nacos response was recorded.
 pub fn status(error: &Error) -> u16 {
     match error {
         Error::Missing { .. }
@@ -79,7 +79,7 @@ pub fn v1(error: &Error) -> TextError {
                 text: caused(&escape(&text_of(error))),
             };
         }
-        // The only text without a surrounding frame, because the Java server makes this check before any other.
+        // The only message that is not wrapped, because the Java server performs this check before any other.
         Error::Illegal(text) => {
             return TextError {
                 status: 400,
@@ -101,12 +101,12 @@ pub fn v1(error: &Error) -> TextError {
     }
 }
 
-/// The error in the form of the naming API v1, whose texts have no frame.
+/// The error in the form of the naming API v1, whose messages are not wrapped.
 pub fn v1_naming(error: &Error) -> TextError {
     let text = match error {
         Error::Missing { name, kind: "" } => format!("Param '{name}' is required."),
         Error::Missing { name, .. } => format!("Parameter '{name}' is missing"),
-        // In the Java server, its web framework converts these parameters before any handler is called.
+        // The web framework of the Java server converts these parameters before any handler is called.
         Error::Unreadable { .. } => {
             let text = v1(error);
             return TextError { status: 500, ..text };
@@ -125,12 +125,12 @@ pub fn v1_naming(error: &Error) -> TextError {
 pub fn v2(error: &Error) -> CodedError {
     let (code, message) = match error {
         Error::Missing { .. } => (10_000, "parameter missing"),
-        // In the Java server, its web framework fails to convert these parameters, and this becomes a server error.
+        // The web framework of the Java server fails to convert these parameters, which results in a server error.
         Error::Unreadable { .. } => (30_000, "server error"),
         Error::Illegal(_) | Error::Invalid(_) => (20_002, "parameter validate error"),
         Error::NotFound(_) => (20_004, "resource not found"),
         Error::NoNamespace { .. } => (22_001, "namespace not exist"),
-        // As recorded from Nacos: an existing id is reported as an illegal one, not with code 22002.
+        // As recorded from Nacos: an existing ID is reported as illegal, not with code 22002.
         Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_) => (22_000, "illegal namespace"),
         Error::CasMismatch | Error::Conflict(_) => (20_005, "resource conflict"),
         Error::Gray { code, .. } => (*code, "gray version error"),
@@ -182,7 +182,7 @@ pub fn v3(error: &Error) -> CodedError {
     }
 }
 
-/// The text for a missing parameter. It differs between fields of self-checking forms, fields of other forms, and
+/// The message for a missing parameter. It differs between fields of self-validating forms, fields of other forms, and
 /// method parameters.
 fn missing(name: &str, kind: &str) -> String {
     match (name, kind) {
@@ -200,7 +200,7 @@ fn field(name: &str, kind: &str) -> String {
     format!("Required parameter '{name}' type {kind} is not present")
 }
 
-/// Code and short text for a refused naming request, as recorded from Nacos 3.0.3.
+/// Code and short message for a rejected naming request, as recorded from Nacos 3.0.3.
 fn naming_code(refusal: NamingRefusal) -> (i32, &'static str) {
     match refusal {
         // Also recorded from Nacos 2.5.1.
@@ -215,7 +215,7 @@ fn naming_code(refusal: NamingRefusal) -> (i32, &'static str) {
     }
 }
 
-/// HTTP status, code and short text for a refused request of the AI registry.
+/// HTTP status, code and short message for a rejected AI registry request.
 fn ai_code(refusal: AiRefusal) -> (u16, i32, &'static str) {
     match refusal {
         AiRefusal::NoServer => (404, 50_000, "MCP server not found"),
@@ -234,15 +234,15 @@ fn ai_code(refusal: AiRefusal) -> (u16, i32, &'static str) {
 pub struct GrpcError {
     /// Nacos code (nacos-protocol.md, "Errors").
     pub code: i32,
-    /// True for an `ErrorResponse`, which clients throw as an exception and usually retry. False for an answer of the
-    /// request's own type, which they return to the application.
+    /// True for an `ErrorResponse`, which clients throw as an exception and usually retry. False for the request's own
+    /// response type, which they return to the application.
     pub throws: bool,
-    /// Text of the error.
+    /// Error message.
     pub message: String,
 }
 
-/// The error in the form of the gRPC API. If certainly nothing was done, a retry is safe, and the error is thrown. If
-/// something may have been done, it is an ordinary answer, so that no client retries by itself.
+/// The error in the form of the gRPC API. If the request definitely had no effect, a retry is safe, and the error is
+/// thrown. If it may have had an effect, the error is a regular response, so that no client retries automatically.
 pub fn grpc(error: &Error) -> GrpcError {
     let (code, throws) = match error {
         Error::Missing { .. }
@@ -264,7 +264,7 @@ pub fn grpc(error: &Error) -> GrpcError {
         Error::Internal(_) => (500, true),
     };
     let message = match error {
-        // Repeats the wording of Nacos, for which people search the web.
+        // Uses the wording of Nacos, because users search the web for it.
         Error::Illegal(text) | Error::Invalid(text) => {
             format!("Param check invalid:{}", cut(text, TEXT_CHARS_MAX))
         }
@@ -278,7 +278,7 @@ pub fn grpc(error: &Error) -> GrpcError {
     }
 }
 
-/// The text of the error itself, for APIs without a prescribed text.
+/// The error's own message, for APIs that prescribe none.
 pub fn text_of(error: &Error) -> String {
     match cut(&error.to_string(), TEXT_CHARS_MAX) {
         Cow::Borrowed(whole) => whole.to_owned(),
@@ -286,7 +286,7 @@ pub fn text_of(error: &Error) -> String {
     }
 }
 
-/// Text from a client, truncated for use in an answer. A truncated text is followed by its length.
+/// Truncates client input for use in a response. A truncated string is followed by its original length.
 pub fn quoted(text: &str) -> Cow<'_, str> {
     cut(text, QUOTED_CHARS_MAX)
 }
@@ -305,7 +305,7 @@ fn caused(text: &str) -> String {
     format!("caused: {text};")
 }
 
-/// Escapes like Spring's HtmlUtils, which the Java server applies to some of its texts.
+/// Escapes like Spring's HtmlUtils, which the Java server applies to some of its messages.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len() + 16);
     for c in text.chars() {
@@ -373,7 +373,7 @@ mod tests {
         );
     }
 
-    /// The size of an error answer does not depend on the size of the request.
+    /// The size of an error response does not depend on the size of the request.
     #[test]
     fn what_a_client_sent_is_repeated_so_far_and_no_further() {
         let long = "\u{1f980}".repeat(1 << 20);
@@ -408,7 +408,7 @@ mod tests {
         );
     }
 
-    /// Clients repeat a write after status 503, so only errors after which certainly nothing was done may have it.
+    /// Clients retry a write after status 503, so only errors that definitely had no effect may use it.
     #[test]
     fn retry_safe_statuses_are_for_definite_errors_only() {
         let text = || "x".to_owned();

@@ -1,6 +1,8 @@
-//! The DNS port, for UDP and TCP. [`engine::zone`] reads questions and writes answers, and `service::dns` knows the names.
+//! The DNS port, for UDP and TCP. [`engine::zone`] parses queries and encodes responses, and `service::dns` resolves
+//! the names.
 //!
-//! The port stays closed while the node starts and can tell nothing. So resolvers turn to another node without waiting.
+//! The port stays closed while the node is starting and has no data, so that resolvers fail over to another node
+//! without waiting.
 
 mod tcp;
 mod udp;
@@ -22,7 +24,7 @@ use engine::settings;
 use engine::shutdown::Shutdown;
 use engine::zone::{Lookup, Scratch, Transport, Zone};
 
-/// Pause after an error of a socket that may last, such as a lack of files or memory.
+/// Delay after a socket error that may persist, such as running out of file descriptors or memory.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
 /// Retry interval for a port that is in use.
@@ -36,7 +38,7 @@ pub(crate) struct DnsPort {
     counters: Arc<metrics::Dns>,
 }
 
-/// What the tasks of the port share.
+/// State shared by the tasks of the DNS port.
 #[derive(Debug)]
 struct Answerer {
     zone: Zone,
@@ -48,7 +50,7 @@ impl DnsPort {
     /// Checks that the port can be opened. `node_address` is the `host:port` at which other nodes reach this one.
     ///
     /// # Errors
-    /// The port is in use or not allowed.
+    /// The port is in use, or binding it is not permitted.
     pub(crate) async fn check(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
         drop(bind(settings.address).await?);
         let own = settings.address.ip();
@@ -69,7 +71,7 @@ impl DnsPort {
         Arc::clone(&self.counters)
     }
 
-    /// Opens the port once the node has data, and answers until `stopping` begins.
+    /// Opens the port once the node has data, and serves queries until `stopping` is triggered.
     pub(crate) fn serve(self, services: &Arc<Services>, stopping: &Shutdown) {
         let DnsPort {
             address,

@@ -21,8 +21,8 @@
 //! # }
 //! ```
 //!
-//! Later versions keep what this documentation shows. Everything else is internal and may change in any version: the
-//! hidden modules, and the other crates of the workspace. docs/architecture.md describes them.
+//! The documented API is stable across versions. Everything else is internal and may change in any version: the hidden
+//! modules, and the other crates of the workspace. docs/architecture.md describes them.
 
 pub mod server;
 
@@ -53,7 +53,7 @@ pub mod clock {
     pub use engine::clock::{now, wall_ms};
 }
 
-/// The text of an error with all its causes.
+/// Formats an error with all its causes.
 pub mod error {
     pub use engine::error::with_causes;
 }

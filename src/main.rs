@@ -9,17 +9,17 @@ use engine::settings::{Loaded, Settings};
 use engine::telemetry;
 use rnacos::server::Server;
 
-/// The global allocator. With the allocator of the C library, a write needs a fifth more CPU time and 100,000 configs
-/// need 40 MiB more memory, because its arenas keep free gaps between long-lived configs. mimalloc is as fast but keeps
-/// 10 to 32 MiB more. Debug builds do without it: compiling it would take a tenth of a first build, and without
-/// optimization it is slow.
+/// The global allocator. With the C library's allocator, a write needs 20% more CPU time and 100,000 configs need 40
+/// MiB more memory, because its arenas retain free gaps between long-lived configs. mimalloc is as fast but retains 10
+/// to 32 MiB more. Debug builds do not use jemalloc: compiling it would take a tenth of a clean build, and it is slow
+/// without optimization.
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Options of jemalloc, which it reads before `main`. There are few arenas, since memory freed in one arena cannot be
-/// reused by another, and each thread has a cache in any case. A background thread of jemalloc returns free pages to
-/// the system after ten seconds. The memory for rows to be stored is needed again sooner.
+/// reused by another, and each thread has a cache anyway. A background thread returns free pages to the OS after ten
+/// seconds. Memory for rows that are waiting to be stored is reused sooner than that.
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[expect(
     unsafe_code,
@@ -113,11 +113,11 @@ async fn run(settings: Settings) -> ExitCode {
     }
 }
 
-/// Runs the server of `rnacos dev`. It is never repaired, because its data are thrown away.
+/// Runs the server of `rnacos dev`. It is never repaired, because its data is discarded.
 async fn run_dev(dev: &Dev) -> Result<(), String> {
     let endings = dev.endings();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
-    // Not cancelled: a thread of the start could make the folder again after it was deleted.
+    // Not cancelled: a startup thread could recreate the directory after it was deleted.
     let (server, settings) = dev.start(Server::start).await?;
     let ready = async {
         let prepared = server.prepared().await;
@@ -135,7 +135,7 @@ async fn run_dev(dev: &Dev) -> Result<(), String> {
         ended = used => ended,
         reason = server.failed() => Err(reason),
     };
-    // What has not ended in time would only have been deleted.
+    // A shutdown timeout is harmless, because the data is deleted anyway.
     server.stop().await;
     ended
 }

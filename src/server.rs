@@ -1,5 +1,5 @@
-//! Starting and stopping the server. Each part is started after those that it needs, and they are stopped in the
-//! reverse order. Only this module knows all others.
+//! Starts and stops the server. Each component starts after its dependencies, and they stop in reverse order. Only this
+//! module knows all the others.
 
 mod access;
 mod aside;
@@ -59,10 +59,10 @@ use engine::discovery::Discovery;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
-/// A leader transfers leadership before it stops. Time limit for the new leader to be elected.
+/// Timeout for electing a new leader when a stopping leader transfers leadership.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
 
-/// Time limit for [`Server::prepared`].
+/// Timeout for [`Server::prepared`].
 const PREPARED_WITHIN: Duration = Duration::from_secs(60);
 
 /// A running server.
@@ -81,7 +81,7 @@ pub struct Server {
     removed: watch::Receiver<Option<Removal>>,
     /// Connections of clients, which are closed first.
     clients: Shutdown,
-    /// The raft core, its threads, and housekeeping tasks.
+    /// The raft core, its threads, and background tasks.
     node: Shutdown,
     /// Connections of peers. They are closed last, so that leadership can be transferred and acknowledgements can be
     /// sent.
@@ -91,22 +91,22 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server: opens its ports, creates or opens the data folder, starts the raft core, and begins to answer.
+    /// Starts a server: opens its ports, creates or opens the data directory, starts the raft core, and begins serving.
     ///
     /// # Errors
-    /// Whatever prevents the server from working, with a text that says what to do. All parts started so far are
-    /// stopped.
+    /// Any problem that prevents the server from working, with a message that says what to do. All components started
+    /// so far are stopped.
     ///
     /// # Cancel safety
-    /// If the future is dropped, the next start completes the data folder.
+    /// If the future is dropped, the next start finishes initializing the data directory.
     pub async fn start(settings: Settings) -> anyhow::Result<Server> {
         Box::pin(Server::start_tuned(settings, Tuning::default())).await
     }
 
-    /// Like [`Server::start`], with other internal limits.
+    /// Like [`Server::start`], with custom internal limits.
     ///
     /// # Errors
-    /// As [`Server::start`], and limits that contradict each other.
+    /// The same as [`Server::start`]; also fails if the limits contradict each other.
     pub async fn start_tuned(mut settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
@@ -190,7 +190,7 @@ impl Server {
         self.grpc_address
     }
 
-    /// What answers the SDKs, for a benchmark that connects them without sockets.
+    /// The gRPC gateway, for a benchmark that connects SDKs without sockets.
     #[doc(hidden)]
     pub fn gateway(&self) -> Option<Arc<Gateway>> {
         self.gateway.upgrade()
@@ -201,11 +201,11 @@ impl Server {
         &self.handle
     }
 
-    /// Completes when a new cluster has done what follows its start: it has reached the feature level of this node, and has
-    /// the first administrator of the settings.
+    /// Completes when a new cluster has finished its initial setup: it has reached the feature level of this node, and
+    /// the configured first administrator exists.
     ///
     /// # Errors
-    /// That has taken more than a minute.
+    /// The setup took more than a minute.
     #[doc(hidden)]
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
@@ -242,8 +242,8 @@ impl Server {
         }
     }
 
-    /// Completes when members have seen a later start of this data folder, so that this process runs on an older copy
-    /// of it. Returns the number of that start, for [`Server::become_suspect`].
+    /// Completes when members have seen a later boot of this data directory, which means that this process runs on a
+    /// stale copy. Returns that boot number, for [`Server::become_suspect`].
     pub async fn is_old_copy(&self) -> Boot {
         let mut seen = self.old_copy.clone();
         match seen.wait_for(Option::is_some).await.map(|seen| *seen) {
@@ -252,13 +252,12 @@ impl Server {
         }
     }
 
-    /// Stops the server and records in the data folder that this node may have lost data that it had acknowledged.
-    /// After the next start it does not count towards any majority until a leader has updated it. A restart is needed
-    /// because another process has used the boot number of this one, and the state would therefore treat new operations
-    /// as repeated ones.
+    /// Stops the server and records in the data directory that this node may have lost acknowledged data. After the
+    /// next start it does not count towards any majority until a leader has updated it. A restart is needed because
+    /// another process has used this boot number, so the state would treat new operations as duplicates.
     ///
     /// # Errors
-    /// The folder cannot be written. Other nodes still refuse this node as long as they remember its later start.
+    /// The directory cannot be written. Other nodes still reject this node as long as they remember its later boot.
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
         self.end().await;
@@ -266,7 +265,7 @@ impl Server {
         Ok(blocking(move || folder.mark_old_copy(seen)).await??)
     }
 
-    /// Completes when this member has a damaged table and the cluster can do without it, for [`Server::repair`].
+    /// Completes when this member has a corrupt table and the cluster can tolerate its absence, for [`Server::repair`].
     pub async fn is_due_for_repair(&self) {
         if self
             .is_repair_due
@@ -279,13 +278,13 @@ impl Server {
         }
     }
 
-    /// After [`Server::failed`]: whether a damaged table is the cause, and other voters can repair it.
+    /// After [`Server::failed`]: whether a corrupt table is the cause, and other voters can repair it.
     pub async fn can_be_repaired(&self) -> bool {
         let (status, verifier) = (self.handle.status(), self.verifier.clone());
         if status.failure.is_none() {
             return false;
         }
-        // The only voter verifies too, so that its log names the damaged file.
+        // A sole voter also verifies, so that its log names the corrupt file.
         let is_damaged = blocking(move || !verifier.confirm().damage().is_empty()).await;
         is_damaged.unwrap_or(false)
             && status
@@ -296,10 +295,10 @@ impl Server {
                 .any(|id| *id != status.identity.id)
     }
 
-    /// Stops the server and moves its damaged database aside. After the next start it gets the content again.
+    /// Stops the server and quarantines its corrupt database. The data is restored after the next start.
     ///
     /// # Errors
-    /// The folder cannot be opened.
+    /// The directory cannot be opened.
     pub async fn repair(self) -> anyhow::Result<()> {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
@@ -309,10 +308,10 @@ impl Server {
             .map(drop)
     }
 
-    /// Stops the server: a leader transfers leadership, pending requests are answered, then the raft core and the
-    /// connections to peers end. Returns false if something did not end in time.
+    /// Stops the server: a leader transfers leadership, pending requests complete, then the raft core and the peer
+    /// connections shut down. Returns false if any of this timed out.
     ///
-    /// The service manager is told, and ends the process if it does not end by itself.
+    /// The service manager is notified, and kills the process if it does not exit by itself.
     pub async fn stop(self) -> bool {
         service_manager::say_stopping();
         self.end().await

@@ -1,5 +1,4 @@
-//! Writes the inputs that the searches start from into `corpus/`. Files that are there already and are no
-//! seeds (findings, inputs that a search has kept) stay.
+//! Writes the seed inputs into `corpus/`. Other existing files (findings, and inputs kept by the fuzzer) are preserved.
 
 use std::fs;
 use std::io;

@@ -3,7 +3,7 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-/// The system's allocator with a counter per thread.
+/// The system allocator with a per-thread counter.
 #[derive(Debug)]
 pub struct Counting;
 
@@ -15,8 +15,7 @@ thread_local! {
     static PEAK: Cell<isize> = const { Cell::new(0) };
 }
 
-/// Returns the result of `work`, and the maximum number of bytes that it held at any time in addition to those held
-/// before.
+/// Returns the result of `work`, and its peak memory usage in bytes above the usage at the start.
 pub fn peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = NOW.get();
     let outer = PEAK.replace(before);
@@ -27,7 +26,7 @@ pub fn peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
     (result, most.saturating_sub(before).unsigned_abs())
 }
 
-/// Runs `work` and panics if it held more than `bytes_max` bytes at any time.
+/// Runs `work` and panics if its peak memory usage exceeds `bytes_max`.
 pub fn bounded<T>(what: &str, bytes_max: usize, work: impl FnOnce() -> T) -> T {
     let (result, bytes) = peak(work);
     assert!(
@@ -37,7 +36,7 @@ pub fn bounded<T>(what: &str, bytes_max: usize, work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Counts `bytes` as allocated. While a thread ends, its counter no longer exists, and nothing is counted.
+/// Counts `bytes` as allocated. During thread teardown the counter no longer exists, and nothing is counted.
 fn count(bytes: isize) {
     let _ = NOW.try_with(|now| {
         let held = now.get() + bytes;

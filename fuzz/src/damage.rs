@@ -1,4 +1,4 @@
-//! Simulates disk errors: flipped bits, sectors that read as zeros, and files that end too early.
+//! Simulates disk errors: flipped bits, sectors that read as zeros, and truncated files.
 
 use crate::input::Input;
 
@@ -18,7 +18,7 @@ pub enum Damage {
         /// Position of the sector.
         sector: usize,
     },
-    /// The file is cut off.
+    /// The file is truncated.
     Cut {
         /// Remaining length.
         length: usize,
@@ -44,7 +44,7 @@ impl Damage {
         })
     }
 
-    /// Applies the error. It has no effect if its position was cut off before.
+    /// Applies the error. It has no effect if its position is past an earlier truncation.
     pub fn apply(self, bytes: &mut Vec<u8>) {
         match self {
             Damage::Flip { bit } => {

@@ -1,7 +1,7 @@
 //! Derives decisions and values from the bytes of a fuzz input.
 
-/// The unread bytes of an input. After its end all values are zero. So a shortened input has the same meaning as one
-/// filled up with zeros.
+/// The unread bytes of an input. Past the end, all values are zero. So a truncated input has the same meaning as one
+/// padded with zeros.
 #[derive(Clone, Debug)]
 pub struct Input<'a> {
     rest: &'a [u8],

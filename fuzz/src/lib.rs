@@ -4,7 +4,7 @@
 //! be detected, a recovered log must be a prefix of the written one. Each module in [`targets`] begins with a list of
 //! its guarantees. There are three ways to run the same `check`:
 //!
-//! * `cargo test` runs the stored inputs in `corpus/` and some thousand mutations of them, generated from a seed
+//! * `cargo test` runs the stored inputs in `corpus/` and a few thousand mutations of them, generated from a seed
 //!   ([`replay`]). This is done for every change;
 //! * `cargo fuzz run TARGET` (libFuzzer, `--cfg fuzzing`) searches for new inputs;
 //! * `cargo run --bin TARGET FILE...` runs the given files, for example in a debugger.

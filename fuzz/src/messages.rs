@@ -18,7 +18,7 @@ use crate::input::Input;
 pub struct Near {
     /// Current term.
     pub term: u64,
-    /// Boot and suspicion.
+    /// Boot number of the node.
     pub boot: u64,
     /// Base of the log.
     pub base: LogBase,
@@ -27,7 +27,7 @@ pub struct Near {
 }
 
 impl Near {
-    /// Id of the entry, or of the base, at an index.
+    /// ID of the entry, or of the log base, at an index.
     pub fn point(&self, index: u64) -> Option<LogBase> {
         let base = self.base.id.index.0;
         if index == base {
@@ -163,8 +163,8 @@ fn body(input: &mut Input<'_>, near: &Near, term: u64) -> Body {
     }
 }
 
-/// Generates a heartbeat. The entry that the receiver is said to have is derived from the other fields. Reading it
-/// from the input would change the meaning of stored inputs.
+/// Generates a heartbeat. The entry that it claims the receiver has is derived from the other fields. Reading it from
+/// the input would change the meaning of stored inputs.
 fn heartbeat(input: &mut Input<'_>, near: &Near) -> Heartbeat {
     let commit = Index(index(input, near));
     let round = input.number();
@@ -270,7 +270,7 @@ fn entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
     entry
 }
 
-/// Generates a possible membership: one to four members, some of them voters, sometimes a joint configuration.
+/// Generates a valid membership: one to four members, some of them voters, sometimes a joint configuration.
 pub fn configuration(input: &mut Input<'_>) -> Configuration {
     let bits = input.u16();
     let chosen = |shift: u16| (1..=4u64).filter(move |id| bits >> (shift + *id as u16 - 1) & 1 == 1);
@@ -329,7 +329,7 @@ fn chunk(input: &mut Input<'_>, near: &Near) -> SnapshotChunk {
         }
         _ => {}
     }
-    // The content depends only on the size, so that pieces from several messages fit together.
+    // The content depends only on the size, so that chunks from several messages fit together.
     let size = u64::from(input.u8() % 4) * 4;
     let offset = if size == 0 {
         0

@@ -4,8 +4,7 @@
 /// Maximum length of a generated input.
 const BYTES_MAX: usize = 4_096;
 
-/// A random generator (splitmix64). The values for a seed must never change, since results would then not be
-/// reproducible.
+/// A random number generator (splitmix64). Its output for a seed must never change, so that results stay reproducible.
 #[derive(Clone, Debug)]
 pub struct Dice(u64);
 
@@ -46,7 +45,7 @@ pub fn mutate(dice: &mut Dice, seed: &[u8], other: &[u8]) -> Vec<u8> {
 }
 
 fn change(dice: &mut Dice, bytes: &mut Vec<u8>, other: &[u8]) {
-    /// Numbers at which limits are likely.
+    /// Likely boundary values.
     const EDGES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
     let place = dice.below(bytes.len() + 1);
     match dice.below(8) {

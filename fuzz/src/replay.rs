@@ -11,7 +11,7 @@ use std::sync::Once;
 use crate::mutate::{Dice, mutate};
 use crate::targets::Target;
 
-/// Folder with the stored inputs of a target.
+/// Directory with the stored inputs of a target.
 pub fn corpus_folder(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(name)
 }
@@ -19,7 +19,7 @@ pub fn corpus_folder(name: &str) -> PathBuf {
 /// Reads the stored inputs of a target with their names, ordered by name.
 ///
 /// # Errors
-/// The folder or one of its files cannot be read.
+/// The directory or one of its files cannot be read.
 pub fn corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut inputs = Vec::new();
     for entry in fs::read_dir(corpus_folder(name))? {
@@ -39,7 +39,7 @@ pub fn corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
 /// and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
 ///
 /// # Panics
-/// A guarantee is violated. The input is printed before.
+/// A guarantee is violated. The input is printed first.
 pub fn run(target: &Target) {
     let inputs = corpus(target.name).expect("the corpus can be read");
     assert!(!inputs.is_empty(), "{} has no corpus", target.name);
@@ -95,7 +95,7 @@ fn describe(target: &Target, origin: &str, data: &[u8]) -> String {
     text
 }
 
-/// The panic hook prints the input, since a panic during a panic ends the process without unwinding.
+/// Installs a panic hook that prints the input, since a nested panic aborts the process without unwinding.
 fn tell_before_an_abort() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

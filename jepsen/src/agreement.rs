@@ -1,4 +1,4 @@
-//! Checks by the nodes' own metrics whether they hold the same data. Nodes compare digests of it once a second.
+//! Uses the metrics of the nodes to check that they have the same state. Nodes compare state digests once a second.
 
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -12,12 +12,11 @@ use crate::verdict::Report;
 const DIFFERS: &str = "rnacos_state_differs";
 const COMPARED: &str = "rnacos_state_compared_timestamp_seconds";
 
-/// Seconds after which a difference must have been reported. A node reports it in the second comparison that finds
-/// it.
+/// Seconds after which a divergence must have been reported. A node reports it when two comparisons have found it.
 const ROUNDS: f64 = 3.0;
 
-/// Asks a node how many members differ from it, and when it last compared itself with them (Unix time). Returns
-/// `None` if the node does not report this.
+/// Returns the number of members whose state differs from this node's, and the Unix time of its last comparison.
+/// Returns `None` if the node does not report these metrics.
 pub async fn told(address: SocketAddr) -> Option<(u64, f64)> {
     let mut client = Client::new(address, Duration::from_secs(5));
     let Outcome::Done(Reply { status: 200, body }) = client.call("GET", "/metrics").await else {

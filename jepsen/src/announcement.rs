@@ -1,4 +1,4 @@
-//! The three-node example of the announcement, exactly as written there, for configs.
+//! Runs the three-node example from the r-nacos announcement verbatim, and checks config replication.
 
 use std::time::Duration;
 
@@ -17,7 +17,8 @@ const SPREAD: Duration = Duration::from_secs(2);
 
 /// Starts three nodes with the settings in the announcement, publishes on each, and reads on each.
 ///
-/// With `own_ports` the nodes use the ports of the announcement (8848 to 8850 and 9848 to 9850), otherwise free ones.
+/// With `own_ports` the nodes use the ports from the announcement (8848 to 8850 and 9848 to 9850); otherwise they use
+/// free ports.
 pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("announcement");
     let cluster = formed(server, scratch, own_ports, &mut report).await?;
@@ -93,7 +94,7 @@ fn take_own_ports(specs: &mut [Spec]) {
         .for_each(|spec| spec.join = Some(founder.clone()));
 }
 
-/// Sets the data folder as in the files env01 to env03: `db0N`, relative to the working directory.
+/// Sets the data directory as in the files env01 to env03: `db0N`, relative to the working directory.
 fn as_announced(spec: &mut Spec) {
     let name = format!("db0{}", spec.id);
     spec.data = spec.directory.join(&name);

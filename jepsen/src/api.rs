@@ -1,10 +1,9 @@
-//! A client that reports for every request whether it was carried out, was certainly not carried out, or may have
-//! been.
+//! An HTTP client that classifies the outcome of every request as succeeded, definitely failed, or unknown.
 //!
-//! The checker relies on this classification, which trusts the server's promises. A request counts as not carried out
-//! if it was never sent, or if the answer is a 4xx or a 503: these promise that nothing was written. So if a refused
-//! write is found later, the server has broken a promise. After a timeout, a broken connection or any other 5xx, the
-//! write may have happened.
+//! The checker relies on this classification, which trusts the server's guarantees. A request has definitely failed if
+//! it was never sent, or if the response is a 4xx or a 503: these guarantee that nothing was written. A rejected write
+//! that is found later is therefore a violation. After a timeout, a broken connection or any other 5xx, the write may
+//! have been applied.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -27,22 +26,22 @@ const LINE: &str = "\u{1}";
 /// Outcome of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome<T> {
-    /// The request was carried out, with this answer.
+    /// The request was executed, with this response.
     Done(T),
-    /// The request was certainly not carried out.
+    /// The request was definitely not executed.
     Refused(String),
-    /// The request may have been carried out, or may still be.
+    /// The request may have been executed, or may be executed later.
     Unknown(String),
 }
 
 impl<T> Outcome<T> {
-    /// True if the request was carried out.
+    /// Returns true if the request was executed.
     #[must_use]
     pub fn is_done(&self) -> bool {
         matches!(self, Self::Done(_))
     }
 
-    /// Converts the answer, if there is one.
+    /// Maps the response, if there is one.
     pub fn map<U>(self, with: impl FnOnce(T) -> U) -> Outcome<U> {
         match self {
             Self::Done(value) => Outcome::Done(with(value)),
@@ -52,7 +51,7 @@ impl<T> Outcome<T> {
     }
 }
 
-/// An HTTP answer.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// HTTP status.
@@ -72,11 +71,11 @@ pub struct RaftStatus {
     pub last_log_index: u64,
     /// Last applied index.
     pub last_applied: u64,
-    /// Id of the leader, if the node knows it.
+    /// ID of the leader, if the node knows it.
     pub leader: Option<u64>,
 }
 
-/// A client of one node. It has one connection, which is opened on demand and closed after an error.
+/// A client for one node. It has one connection, which is opened on demand and closed after an error.
 #[derive(Debug)]
 pub struct Client {
     address: SocketAddr,
@@ -110,13 +109,13 @@ impl Client {
         Ok(())
     }
 
-    /// Publishes a content.
+    /// Publishes a config.
     pub async fn publish(&mut self, key: &str, content: &str) -> Outcome<()> {
         let form = encode(&[("dataId", key), ("group", GROUP), ("content", content)]);
         acknowledged(self.post(CONFIGS, &form).await)
     }
 
-    /// Publishes a content if the MD5 of the present one is that of `expected`. Returns whether it was.
+    /// Publishes a config if its current MD5 matches that of `expected`. Returns whether it matched.
     pub async fn compare_and_set(&mut self, key: &str, expected: &str, content: &str) -> Outcome<bool> {
         let md5 = md5_hex(expected);
         let form = encode(&[
@@ -126,8 +125,8 @@ impl Client {
             ("casMd5", &md5),
         ]);
         let outcome = self.post(CONFIGS, &form).await;
-        // A mismatch means that nothing was written. It is answered with 500 and the body `false`, or the error text
-        // of Nacos 2.5.
+        // A mismatch means that nothing was written. The server returns 500 with the body `false` or with the Nacos 2.5
+        // error message.
         if let Outcome::Done(Reply { status: 500, body }) = &outcome
             && (body.trim() == "false" || body.contains("md5 may have changed"))
         {
@@ -181,9 +180,8 @@ impl Client {
         }
     }
 
-    /// Sends a long poll (`/configs/listener`) for these configs with the contents that the client has. Returns the
-    /// keys of those that have changed. The server holds the poll for at most `hold`; the client's timeout must be
-    /// longer.
+    /// Sends a long poll (`/configs/listener`) for these configs and their cached contents. Returns the keys of the
+    /// changed configs. The server holds the poll for at most `hold`; the client's timeout must be longer.
     pub async fn poll(
         &mut self,
         has: impl Iterator<Item = (&str, Option<&str>)>,
@@ -197,7 +195,7 @@ impl Client {
         let form = encode(&[("Listening-Configs", &listening)]);
         let mut request = std::mem::take(&mut self.request);
         request.clear();
-        // The server answers half a second before the time in this header.
+        // The server responds half a second before the timeout in this header.
         let head = format!(
             "POST {CONFIGS}/listener HTTP/1.1\r\nHost: {}\r\nLong-Pulling-Timeout: {}\r\n\
              Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n",
@@ -221,7 +219,7 @@ impl Client {
         self.connections
     }
 
-    /// The node's status of the raft group.
+    /// Returns the Raft status of the node.
     pub async fn raft_status(&mut self) -> anyhow::Result<RaftStatus> {
         match self.call("GET", "/nacos/v1/raft/metrics").await {
             Outcome::Done(Reply { status: 200, body }) => raft_status(&body),
@@ -238,14 +236,14 @@ impl Client {
             .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
     }
 
-    /// Sends a request without a body. Any answer is `Done`.
+    /// Sends a request without a body. Any response yields `Done`.
     pub async fn call(&mut self, method: &str, target: &str) -> Outcome<Reply> {
         let mut request = std::mem::take(&mut self.request);
         write_request(&mut request, method, &self.address.to_string(), target);
         self.exchange(request).await
     }
 
-    /// Sends a POST request with a form. Any answer is `Done`.
+    /// Sends a POST request with a form. Any response yields `Done`.
     pub async fn post(&mut self, target: &str, form: &str) -> Outcome<Reply> {
         let mut request = std::mem::take(&mut self.request);
         write_form(
@@ -258,7 +256,7 @@ impl Client {
         self.exchange(request).await
     }
 
-    /// Sends a complete request. Any answer is `Done`.
+    /// Sends a raw request. Any response yields `Done`.
     pub async fn send(&mut self, request: &[u8]) -> Outcome<Reply> {
         let mut own = std::mem::take(&mut self.request);
         own.clear();
@@ -307,7 +305,7 @@ impl Client {
     }
 }
 
-/// Parses the keys in the answer to a long poll: `dataId%02group%01` for each, then a newline.
+/// Parses the keys in a long poll response: `dataId%02group%01` for each, then a newline.
 fn told(body: &str) -> Vec<String> {
     let entries = body.trim().split("%01").filter(|entry| !entry.is_empty());
     entries
@@ -315,7 +313,7 @@ fn told(body: &str) -> Vec<String> {
         .collect()
 }
 
-/// Classifies the answer to a write: 200 with `true` is done; 4xx and 503 mean not written; everything else is
+/// Classifies the response to a write: 200 with `true` is a success; 4xx and 503 mean not written; anything else is
 /// unknown.
 pub(crate) fn acknowledged(outcome: Outcome<Reply>) -> Outcome<()> {
     match outcome {
@@ -343,7 +341,7 @@ fn raft_status(body: &str) -> anyhow::Result<RaftStatus> {
     })
 }
 
-/// MD5 of a content in lower-case hexadecimal digits, as in Nacos.
+/// Returns the MD5 of the content in lowercase hex, as in Nacos.
 #[must_use]
 pub fn md5_hex(content: &str) -> String {
     Md5::digest(content.as_bytes())

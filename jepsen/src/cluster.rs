@@ -16,7 +16,7 @@ pub const START_PATIENCE: Duration = Duration::from_secs(90);
 /// Maximum time until a cluster without faults has a leader and the same state on all nodes.
 pub const HEAL_PATIENCE: Duration = Duration::from_secs(60);
 
-/// The nodes of a cluster, by position: node id = position + 1.
+/// The nodes of a cluster, by index: node ID = index + 1.
 #[derive(Debug)]
 pub struct Cluster {
     /// The nodes.
@@ -24,8 +24,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates specs for `count` nodes on loopback as in the announcement: node 1 founds the cluster, the others join
-    /// it.
+    /// Creates specs for `count` nodes on loopback, as in the r-nacos announcement: node 1 bootstraps the cluster, and
+    /// the others join it.
     pub fn specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<Spec>> {
         let mut specs: Vec<Spec> = Vec::new();
         for (place, port) in ports::pairs(count)?.into_iter().enumerate() {
@@ -55,7 +55,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts a cluster of `count` nodes on loopback, with folders below `directory`.
+    /// Starts a cluster of `count` nodes on loopback, with data directories under `directory`.
     pub async fn on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
         Self::form(Self::specs(server, count, directory)?).await
     }
@@ -66,7 +66,7 @@ impl Cluster {
         self.nodes.iter().map(|node| node.spec.address()).collect()
     }
 
-    /// Status of the raft group from every node; `None` for nodes that do not answer.
+    /// Returns the Raft status of every node; `None` for nodes that do not respond.
     pub async fn statuses(&mut self) -> Vec<Option<RaftStatus>> {
         let mut statuses = Vec::new();
         for node in &mut self.nodes {
@@ -79,7 +79,7 @@ impl Cluster {
         statuses
     }
 
-    /// Position of the node that reports to be the leader in the highest term; `None` if there is none.
+    /// Returns the index of the node that claims leadership in the highest term, or `None` if there is none.
     pub async fn leader(&mut self) -> Option<usize> {
         let statuses = self.statuses().await;
         let leads = statuses
@@ -109,9 +109,9 @@ impl Cluster {
         }
     }
 
-    /// Waits until all nodes name the same leader and have applied the whole log of the leader.
+    /// Waits until all nodes report the same leader and have applied the leader's entire log.
     ///
-    /// The cluster must not get any writes meanwhile. Otherwise this may time out.
+    /// The cluster must not receive writes in the meantime, or this may time out.
     pub async fn wait_until_equal(&mut self, patience: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + patience;
         loop {
@@ -128,7 +128,7 @@ impl Cluster {
         }
     }
 
-    /// Kills these nodes with kill -9 at the same moment, and returns once their processes have ended.
+    /// Kills these nodes simultaneously with SIGKILL, and waits for their processes to exit.
     pub fn kill(&mut self, places: &[usize]) -> anyhow::Result<()> {
         places
             .iter()
@@ -136,8 +136,7 @@ impl Cluster {
         places.iter().try_for_each(|place| self.nodes[*place].kill())
     }
 
-    /// Starts every node that does not run, resumes paused ones, and waits for at most `patience` per node until it
-    /// accepts writes.
+    /// Starts stopped nodes, resumes paused ones, and waits up to `patience` per node until it accepts writes.
     pub async fn repair(&mut self, patience: Duration) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.resume()?;
@@ -151,14 +150,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Process ids of the running nodes.
+    /// PIDs of the running nodes.
     #[must_use]
     pub fn pids(&self) -> Vec<u32> {
         self.nodes.iter().filter_map(Node::pid).collect()
     }
 }
 
-/// True if all nodes have answered, name the same leader, and have applied the highest log index of all.
+/// Returns true if all nodes have responded, report the same leader, and have applied the highest log index of any
+/// node.
 fn equal(statuses: &[Option<RaftStatus>]) -> bool {
     let Some(all) = statuses.iter().map(Option::as_ref).collect::<Option<Vec<_>>>() else {
         return false;

@@ -1,11 +1,11 @@
-//! A disk whose power can be cut, so that data that was not synced is lost.
+//! A disk that simulates power failures, which lose unsynced data.
 //!
-//! It is an ext4 file system in an image file, mounted over a loop device. The power cut is ext4's emergency stop:
-//! `FS_IOC_SHUTDOWN` without flushing the journal. From then on nothing reaches the device, not even what is waiting
-//! in the page cache, and every write or sync fails with EIO. The next mount replays the journal, as after a real
-//! power cut.
+//! The disk is an ext4 file system in an image file, mounted through a loop device. A power failure is simulated with
+//! ext4's emergency shutdown: `FS_IOC_SHUTDOWN` without flushing the journal. After that nothing reaches the device,
+//! not even dirty pages in the page cache, and every write or sync fails with EIO. The next mount replays the journal,
+//! as after a real power failure.
 //!
-//! This cannot simulate a disk that reports syncs too early, or sectors that were written only in part.
+//! This cannot simulate a disk that acknowledges syncs too early, or torn sector writes.
 
 use std::fs::File;
 use std::io;
@@ -26,7 +26,7 @@ const FILLER: &str = "filler";
 /// Maximum time for which an unmount is retried. No process uses the disk at that point.
 const BUSY_MAX: Duration = Duration::from_secs(5);
 
-/// `EXT4_GOING_FLAGS_NOLOGFLUSH`: stop at once without writing anything more, not even the journal.
+/// `EXT4_GOING_FLAGS_NOLOGFLUSH`: shut down immediately without flushing data or the journal.
 const NO_LOG_FLUSH: u32 = 2;
 
 /// A mounted image. It is unmounted and deleted when this is dropped.
@@ -66,7 +66,8 @@ impl Disk {
 
     /// Cuts the power. Processes may still have open files, but every write fails with EIO.
     ///
-    /// No sync may be under way: ext4 can report its success although the data is lost, which no real power cut does.
+    /// No sync may be in progress: ext4 can report it as successful although the data is lost, which cannot happen in a
+    /// real power failure.
     pub fn cut(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
         shutdown(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
@@ -133,7 +134,7 @@ impl Drop for Disk {
     }
 }
 
-/// A file system in memory with a limited size. It is unmounted when this is dropped.
+/// A size-limited in-memory file system. It is unmounted on drop.
 #[derive(Debug)]
 pub struct SmallVolume {
     path: PathBuf,
@@ -153,7 +154,7 @@ impl SmallVolume {
         Ok(Self { path })
     }
 
-    /// Makes the volume larger by this size, as an operator would.
+    /// Grows the volume by this many bytes, as an operator would.
     pub fn grow(&self, bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.path)?;
         let options = format!("remount,size={}", stat.f_blocks * stat.f_frsize + bytes);
@@ -179,7 +180,7 @@ impl Drop for SmallVolume {
     }
 }
 
-/// Runs a command until it ends. Its output is the error if it fails.
+/// Runs a command to completion. If it fails, the error contains its output.
 pub fn call(command: &mut Command) -> anyhow::Result<()> {
     let output = command.output().with_context(|| format!("{command:?}"))?;
     let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
@@ -205,7 +206,7 @@ mod tests {
     use loadtest::process::Scratch;
     use std::io::Write as _;
 
-    /// Filling the disk and freeing the space both take effect at once.
+    /// Filling the disk and freeing the space both take effect immediately.
     #[test]
     fn a_disk_is_filled_and_emptied() {
         let scratch = Scratch::new(None, "jepsen-full").expect("scratch");

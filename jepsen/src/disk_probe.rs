@@ -1,7 +1,7 @@
 //! Measures the latency of the disk while the servers run.
 //!
-//! Votes and writes wait for a sync. On a machine with a shared disk a sync can take a second for reasons outside the
-//! server. So measured times of the server can only be judged together with those of the disk.
+//! Votes and writes wait for an fsync. On a machine with a shared disk, an fsync can take a second for reasons
+//! unrelated to the server. Server latencies can therefore only be evaluated together with disk latencies.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use crate::verdict::Durations;
 
-/// Number of bytes written before each sync.
+/// The block that is written before each sync.
 const BLOCK: [u8; 4096] = [7; 4096];
 
 /// Pause between two syncs.
@@ -46,7 +46,7 @@ impl Shared {
 }
 
 impl DiskProbe {
-    /// Starts to measure the disk on which this folder lies.
+    /// Starts probing the disk that contains this directory.
     pub fn start(directory: &Path) -> std::io::Result<Self> {
         let file = File::create(directory.join("disk-probe"))?;
         file.write_all_at(&BLOCK, 0)?;
@@ -99,7 +99,7 @@ fn probe(file: &File, shared: &Shared) {
         samples.finished.push((begun, begun.elapsed()));
         drop(samples);
         if done.is_err() {
-            // Errors of the disk are reported by the servers.
+            // The servers report disk errors.
             return;
         }
         std::thread::sleep(EVERY);

@@ -1,7 +1,7 @@
-//! Checks the error messages for every wrong way to start or use a server that users have reported.
+//! Checks the error message for every server misconfiguration or misuse that users have reported.
 //!
-//! Each case starts a server wrongly on purpose and checks three things: the server does not accept requests as if
-//! all were well, it leaves existing data unchanged, and its message says what to do next.
+//! Each case deliberately starts a server incorrectly and checks that the server does not accept requests as if it were
+//! healthy, leaves existing data unchanged, and prints a message that says what to do next.
 
 use std::fs;
 use std::net::TcpListener;
@@ -22,7 +22,7 @@ use loadtest::run::CONFIGS;
 mod damage;
 mod disk_full;
 
-/// Maximum time until a wrongly started server reports the error. It either ends, or logs what it waits for.
+/// Maximum time until a misconfigured server reports the error. It either exits, or logs what it is waiting for.
 const SAYS_SO: Duration = Duration::from_secs(20);
 
 /// The cases in order, with their names for `--only`.
@@ -40,14 +40,14 @@ pub const CASES: [&str; 11] = [
     "disk-nearly-full",
 ];
 
-/// Folder and ports in which servers are started.
+/// The environment in which servers are started: directory and ports.
 struct Ground<'a> {
     server: &'a Path,
     directory: PathBuf,
 }
 
 impl Ground<'_> {
-    /// Spec of a node `name` without a cluster, on two free ports.
+    /// Creates a standalone node called `name` on two free ports.
     fn node(&self, name: &str, id: u64) -> anyhow::Result<Node> {
         let spec = Spec::lone(
             self.server.into(),
@@ -107,7 +107,7 @@ async fn one_case(case: &str, ground: &Ground<'_>) -> anyhow::Result<Shown> {
     }
 }
 
-/// Starts the node and waits until it has ended with an error and printed these words.
+/// Starts the node, and waits until it exits with an error and has printed these keywords.
 async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
     node.start()?;
     let deadline = Instant::now() + SAYS_SO;
@@ -136,7 +136,7 @@ async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
     }
 }
 
-/// Starts the node and waits until it has printed these words, whether it ends or not. The node must never accept a
+/// Starts the node and waits until it has printed these keywords, whether or not it exits. The node must never accept a
 /// write.
 async fn never_serves(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
     node.start()?;
@@ -165,7 +165,7 @@ async fn never_serves(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> 
     }
 }
 
-/// Returns the output if it contains all these words. `a|b` stands for either of two.
+/// Returns the output if it contains all these keywords. `a|b` matches either alternative.
 fn said_with(node: &Node, words: &[&str]) -> anyhow::Result<Shown> {
     let said = node.said();
     let missing = missing(&said, words);
@@ -187,7 +187,7 @@ fn missing<'w>(said: &str, words: &[&'w str]) -> Vec<&'w str> {
     words.iter().copied().filter(|word| !named(word)).collect()
 }
 
-/// The lines with warnings and errors; the whole output if there are none.
+/// Returns the warning and error lines, or the entire output if there are none.
 fn relevant(said: &str) -> String {
     let lines: Vec<&str> = said
         .lines()
@@ -321,7 +321,7 @@ async fn contradicting_settings(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     node.spec
         .extra
         .push(("RNACOS_HTTP_WORKERS".to_owned(), "many".to_owned()));
-    // Both mistakes must be reported together, not one at each start.
+    // Both errors must be reported together, not one per start.
     refuses(
         &mut node,
         &[
@@ -333,7 +333,7 @@ async fn contradicting_settings(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     .await
 }
 
-/// Publishes a config, and returns the server's answer.
+/// Publishes a config, and returns the server's response.
 async fn publish_reply(node: &Node, key: &str, content: &str) -> Outcome<Reply> {
     let form = loadtest::http::encode(&[
         ("dataId", key),

@@ -1,4 +1,5 @@
-//! First starts on empty folders while the machine is busy: every server must return the writes that it acknowledged.
+//! Tests first starts with empty data directories on a busy machine: every server must return the writes that it
+//! acknowledged.
 //!
 //! r-nacos 0.8.8 can acknowledge writes after a first start on a busy machine and then return none of them.
 
@@ -22,8 +23,8 @@ const WRITES: usize = 20;
 /// Timeout of a request on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Starts `count` servers one after the other, each in an empty folder and while the load average is above `bound`.
-/// Each must return all acknowledged writes: at once, after kill -9, and after SIGTERM.
+/// Starts `count` servers sequentially, each in an empty directory and while the load average is above `bound`. Each
+/// must return all acknowledged writes immediately, after SIGKILL, and after SIGTERM.
 pub async fn run(
     server: &Path,
     scratch: &Scratch,
@@ -75,7 +76,7 @@ pub async fn run(
     Ok(report)
 }
 
-/// Time until the first acknowledged write after the first start, and from SIGTERM to the end.
+/// Tests one first start. Returns the time until the first acknowledged write, and the time from SIGTERM to exit.
 async fn one_start(node: &mut Node) -> anyhow::Result<(Duration, Duration)> {
     node.start()?;
     let taken = node.wait_until_it_writes(START_PATIENCE).await?;

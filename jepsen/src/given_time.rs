@@ -1,10 +1,10 @@
-//! The leader is killed at the moment for which a change was planned.
+//! Kills the leader at the scheduled time of a change.
 //!
-//! For each round a config is published, and another text is planned for a moment soon. The leader is killed around that
-//! moment: before it proposes the change, while the change is on its way, or just after. Whoever leads then publishes what
-//! is still open. The history of the config tells how often that happened.
+//! Each round publishes a config, and schedules new content for a time in the near future. The leader is killed around
+//! that time: before it proposes the change, while the change is in flight, or just after. The next leader publishes
+//! any change that is still pending. The config history shows how many times the change was published.
 //!
-//! With `clocks`, the nodes have clocks that differ (libfaketime). A leader whose clock is behind publishes later.
+//! With `clocks`, the nodes have skewed clocks (libfaketime). A leader whose clock is behind publishes later.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -19,13 +19,13 @@ use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
 use crate::node::POLL;
 use crate::verdict::{Report, tell};
 
-/// Time from a request until the moment that it names.
+/// Time from a request until its scheduled time.
 const AHEAD: Duration = Duration::from_millis(1_500);
 
-/// The leader is killed at most this long before or after the moment. It publishes within some milliseconds.
+/// The leader is killed at most this long before or after the scheduled time. It publishes within a few milliseconds.
 const AROUND_MS: u64 = 50;
 
-/// A change that was published later than this was published by the next leader: an election takes longer.
+/// A change that was delayed by more than this was published by the next leader, since an election takes longer.
 const ELECTED_MS: i64 = 200;
 
 const BEFORE: &str = "before";
@@ -36,22 +36,22 @@ const AFTER: &str = "after";
 pub struct Plan {
     /// Number of kills.
     pub count: usize,
-    /// Difference between the first and the last clock of the nodes.
+    /// Maximum clock skew between the nodes.
     pub clocks: Duration,
-    /// `libfaketime.so.1`, if the clocks differ.
+    /// Path to `libfaketime.so.1`, used if the clocks are skewed.
     pub library: PathBuf,
-    /// Seed of the moments of the kills.
+    /// Seed for the timing of the kills.
     pub seed: u64,
 }
 
-/// Kills the leader `count` times at a given time. Each change must be published exactly once.
+/// Kills the leader `count` times at a scheduled time. Each change must be published exactly once.
 pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("given-time");
     report.figure("seed", plan.seed);
     let mut specs = Cluster::specs(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
     for spec in &mut specs {
-        // Proposals belong to the API of the console.
+        // Proposals are part of the console API.
         let open = ("RNACOS_ENABLE_CONSOLE_AUTH".to_owned(), "false".to_owned());
         spec.extra.push(open);
     }
@@ -110,7 +110,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     Ok(report)
 }
 
-/// The kills must hit leaders before and after they have published.
+/// Checks that some kills hit a leader before it published, and some after.
 async fn judge_moments(client: &mut Client, moments: &[i64], report: &mut Report) -> anyhow::Result<()> {
     let mut by_next = 0;
     for (at_ms, round) in moments.iter().zip(1..) {

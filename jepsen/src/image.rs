@@ -1,26 +1,27 @@
-//! A data folder in memory: it can be changed, written back, and compared with what a server left of it.
+//! An in-memory image of a data directory. It can be modified, written back, and compared with the directory after a
+//! server has run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Folder in which the server keeps what it cannot use.
+/// The quarantine directory, to which the server moves files that it cannot use.
 const ASIDE: &str = "aside";
 
-/// All directories and files of a data folder, by their paths inside it.
+/// All directories and files of a data directory, keyed by relative path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Image {
-    /// The directories. The folder itself is the empty path.
+    /// The directories. The root is the empty path.
     pub directories: BTreeSet<PathBuf>,
     /// The files.
     pub files: BTreeMap<PathBuf, Content>,
 }
 
-/// The bytes of a file. Journals are created with 64 MiB of zeros, so zeros at the end are only counted.
+/// The bytes of a file. Journals are preallocated with 64 MiB of zeros, so trailing zeros are counted but not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Content {
-    /// The bytes up to the last one that is not zero.
+    /// The bytes up to the last non-zero byte.
     pub used: Vec<u8>,
     /// Length of the file.
     pub length: u64,
@@ -44,7 +45,7 @@ impl Content {
 }
 
 impl Image {
-    /// Reads the folder of a stopped node.
+    /// Reads the data directory of a stopped node.
     pub fn read(folder: &Path) -> io::Result<Self> {
         let mut image = Self::default();
         for (path, metadata) in entries(folder)? {
@@ -72,14 +73,16 @@ impl Image {
         Ok(())
     }
 
-    /// The tables and journals of this image whose bytes are neither at their place in `later`, nor below its `aside/`.
+    /// Returns the tables and journals of this image whose bytes are neither at the same path in `later`, nor under its
+    /// `aside/`.
     #[must_use]
     pub fn lost_in(&self, later: &Image) -> Vec<PathBuf> {
         let aside = || later.files.iter().filter(|(path, _)| path.starts_with(ASIDE));
         let is_aside = |bytes: &[u8]| aside().any(|(_, copy)| copy.used.starts_with(bytes));
         let is_kept = |path: &Path, used: &[u8]| {
             let in_place = later.files.get(path).map_or(&[][..], |content| &content.used);
-            // The end of a journal may have been cut off and copied. Zeros can lie on both sides of the cut.
+            // The tail of a journal may have been truncated and copied to quarantine. There can be zeros on both sides
+            // of the truncation point.
             let is_end_aside = |end: &[u8]| {
                 aside().any(|(_, copy)| without_first_zeros(&copy.used).starts_with(without_first_zeros(end)))
             };
@@ -111,13 +114,13 @@ pub fn is_journal(path: &Path) -> bool {
     !path.starts_with(ASIDE) && path.extension().is_some_and(|extension| extension == "jnl")
 }
 
-/// True for the name in `aside/` of the end of a journal, which an interrupted write has left.
+/// Returns true if `name` is the name in `aside/` of a journal tail left by an interrupted write.
 #[must_use]
 pub fn is_end_of_journal(name: &str) -> bool {
     name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
 }
 
-/// Names of what lies directly in `aside/` of this data folder.
+/// Returns the names of the direct children of `aside/` in this data directory.
 pub fn names_aside(folder: &Path) -> io::Result<Vec<String>> {
     let listing = unless_gone(fs::read_dir(folder.join(ASIDE)))?
         .into_iter()
@@ -127,13 +130,13 @@ pub fn names_aside(folder: &Path) -> io::Result<Vec<String>> {
         .collect()
 }
 
-/// Number of files below `database` (`wal` or `state`) for which `is_kind` holds.
+/// Counts the files under `database` (`wal` or `state`) that match `is_kind`.
 pub fn count(folder: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::Result<usize> {
     let all = entries(&folder.join(database))?;
     Ok(all.iter().filter(|(path, _)| is_kind(path)).count())
 }
 
-/// The folder and everything below it, by paths inside it. What a running server deletes meanwhile is left out.
+/// Lists the directory recursively, with relative paths. Skips entries that a running server deletes concurrently.
 pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     let (mut found, mut waiting) = (Vec::new(), vec![PathBuf::new()]);
     while let Some(path) = waiting.pop() {
@@ -153,7 +156,7 @@ pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     Ok(found)
 }
 
-/// Turns the error for a file that does not exist into `None`.
+/// Maps a `NotFound` error to `None`.
 pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -161,7 +164,7 @@ pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// Copies a directory with everything in it.
+/// Copies a directory recursively.
 pub fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

@@ -1,4 +1,4 @@
-//! kill -9 of all nodes at the same moment, under load.
+//! Kills all nodes simultaneously with SIGKILL, under load.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
 use crate::ledger::{Ledger, Said, Writers};
 use crate::verdict::{Durations, Report, tell};
 
-/// Number of writers. Each writes up to [`RATE`] times per second, and waits for each answer.
+/// Number of writers. Each writes up to [`RATE`] times per second, and waits for each response.
 const WRITERS: usize = 16;
 
 /// Maximum number of writes per second and writer.

@@ -1,4 +1,4 @@
-//! Repeated kill -9 of the leader under load.
+//! Repeatedly kills the leader with SIGKILL, under load.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use crate::ledger::{Ledger, Said, Writers, first_acknowledged};
 use crate::node::POLL;
 use crate::verdict::{Durations, Report, tell};
 
-/// Promise: in 99 of 100 cases the first write after the kill is acknowledged within this time.
+/// Guaranteed p99 of the time from the kill until the first acknowledged write.
 pub const FAILOVER_P99: Duration = Duration::from_millis(1500);
 
-/// Longest sync with which the time of a failover is still judged. A failover needs two votes on disk. If a sync of
-/// the disk took longer than this, the time says nothing about the server. Then it is reported but not judged.
+/// Longest fsync for which a failover time is still evaluated. A failover requires two persisted votes, so a slower
+/// fsync makes the time meaningless for the server. Such a failover is reported but not evaluated.
 const STALL: Duration = Duration::from_millis(250);
 
 /// Maximum duration of any failover.
@@ -37,8 +37,7 @@ pub struct Plan {
     pub rate: f64,
     /// Seed of the pauses between the kills.
     pub seed: u64,
-    /// Time within which 99 of 100 failovers must succeed, usually [`FAILOVER_P99`]. With `None` they are only
-    /// measured.
+    /// Maximum p99 failover time, usually [`FAILOVER_P99`]. With `None`, failovers are only measured.
     pub failover_p99: Option<Duration>,
 }
 
@@ -129,7 +128,7 @@ fn demand_load(kills: usize, wanted: usize, writes: usize, report: &mut Report) 
     });
 }
 
-/// Waits until this many writes are acknowledged. Only slow machines need this time.
+/// Waits until this many writes are acknowledged. Only slow machines actually have to wait.
 async fn wait_for_writes(ledger: &Ledger, count: usize) {
     let deadline = Instant::now() + HEAL_PATIENCE;
     while ledger.count(Said::Done) < count && Instant::now() < deadline {

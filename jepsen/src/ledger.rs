@@ -1,8 +1,8 @@
-//! Writes with unique keys and values, their outcomes, and the check whether the nodes have them.
+//! Records writes with unique keys and values and their outcomes, and verifies them against the nodes.
 //!
-//! No key is written twice, which makes the check simple. An acknowledged write must be on every node with its value.
-//! A refused one must be on none. One with an unknown outcome may be on any node, but only with its own value. And no
-//! write may have been carried out twice.
+//! No key is written twice, which keeps the check simple. An acknowledged write must be on every node with its value. A
+//! rejected write must be on none. A write with an unknown outcome may be on any node, but only with its own value. No
+//! write may have been applied twice.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::api::{Client, Outcome};
 use crate::verdict::Report;
 
-/// Timeout of a writer that uses all nodes in turn. It is short, since one of them may be paused.
+/// Timeout of a writer that uses all nodes round-robin. It is short, since one of them may be paused.
 const WRITER_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Timeout of a write that measures a failover.
@@ -24,7 +24,7 @@ const PROBE_PATIENCE: Duration = Duration::from_secs(5);
 /// Timeout of a read during the check.
 const READ_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Maximum time by which a follower may be behind when the check begins.
+/// Maximum follower lag when the check begins.
 const CATCH_UP: Duration = Duration::from_secs(10);
 
 /// Number of concurrent reads per node during the check.
@@ -35,9 +35,9 @@ const CHECKERS: usize = 16;
 pub enum Said {
     /// Acknowledged.
     Done,
-    /// Certainly not carried out.
+    /// Definitely not applied.
     Refused,
-    /// May have been carried out.
+    /// May have been applied.
     Unknown,
 }
 
@@ -46,7 +46,7 @@ pub enum Said {
 struct Line {
     number: u64,
     said: Said,
-    /// Position of the node that got the write.
+    /// Index of the node that received the write.
     node: usize,
 }
 
@@ -70,7 +70,7 @@ impl Ledger {
     /// Sends the next write with this client and records its outcome.
     ///
     /// This is not cancel safe: if the future is dropped, the write may happen without being recorded. A later check
-    /// then ignores it, which is correct, since nobody was told that it succeeded.
+    /// then ignores it, which is correct, since no client received an acknowledgement.
     pub async fn write(&self, client: &mut Client, node: usize) -> Said {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let said = match client.publish(&key(number), &value(number)).await {
@@ -104,8 +104,8 @@ impl Ledger {
         }
     }
 
-    /// Reads every write from every node, without asking the leader, and reports those that are missing, wrong, or
-    /// present although refused. A follower gets 10 s to catch up. Also adds the counts to the report.
+    /// Reads every write locally from every node, and reports writes that are missing, wrong, or present although
+    /// rejected. A follower has 10 s to catch up. Also adds the counts to the report.
     pub async fn check(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
         let lines = Arc::new(self.copy());
         let of = |said| lines.iter().filter(|line| line.said == said).count();
@@ -147,7 +147,7 @@ async fn check_part(lines: Vec<Line>, address: SocketAddr, deadline: Instant) ->
     for line in lines {
         loop {
             let finding = check_line(&mut client, &line).await;
-            // Only writes that are missing here so far are read again, since they may still arrive.
+            // Retry only writes that are still missing on this node, since they may yet arrive.
             match finding {
                 Some(Finding { waits: true, .. }) if Instant::now() < deadline => {
                     sleep(Duration::from_millis(50)).await
@@ -160,8 +160,8 @@ async fn check_part(lines: Vec<Line>, address: SocketAddr, deadline: Instant) ->
     findings
 }
 
-/// Checks that every write was carried out at most once, even if a node sent it again: the history of its key must
-/// have a single row. Asking one node is sufficient, since all apply the same log.
+/// Checks that every write was applied at most once, even if a node retried it: the history of its key must have a
+/// single row. Querying one node is sufficient, since all nodes apply the same log.
 async fn check_once(lines: &[Line], address: SocketAddr, report: &mut Report) {
     let mut client = Client::new(address, READ_PATIENCE);
     for Line { number, node, .. } in lines {
@@ -224,7 +224,7 @@ pub struct Writers {
 }
 
 impl Writers {
-    /// Starts `count` writers with `rate` writes per second each. They use all nodes in turn.
+    /// Starts `count` writers with `rate` writes per second each. They use all nodes round-robin.
     #[must_use]
     pub fn start(ledger: &Arc<Ledger>, addresses: &[SocketAddr], count: usize, rate: f64) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
@@ -241,7 +241,7 @@ impl Writers {
                     while !stop.load(Ordering::Relaxed) {
                         node = (node + 1) % clients.len();
                         ledger.write(&mut clients[node], node).await;
-                        // Writes missed during a stall are not made up for, so that the load does not exceed the
+                        // Do not catch up on writes missed during a stall, so that the load does not exceed the
                         // requested rate.
                         due = Instant::now().max(due + Duration::from_secs_f64(1.0 / rate));
                         sleep_until(due).await;
@@ -252,21 +252,21 @@ impl Writers {
         Self { stop, tasks }
     }
 
-    /// Waits until each writer has finished its present write.
+    /// Waits until each writer has finished its current write.
     pub async fn stop(self) {
         self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
-            // The writes of a writer that panicked are recorded, so the check can go on.
+            // The writes of a writer that panicked are recorded, so the check can continue.
             let _ = task.await;
         }
     }
 }
 
-/// Measures a failover. Sends a new write every 20 ms to the given nodes in turn, each on a connection of its own,
-/// until one is acknowledged. Returns the time from `since` to that answer, or `None` after `patience`.
+/// Measures a failover. Sends a new write every 20 ms to the given nodes round-robin, each on its own connection, until
+/// one is acknowledged. Returns the time from `since` to that acknowledgement, or `None` after `patience`.
 ///
-/// All writes are sent after the fault, so none can have been committed before it. They do not wait for each other,
-/// so a blocked one delays nothing.
+/// All writes are sent after the fault, so none can have been committed before it. They run concurrently, so a blocked
+/// write delays no other.
 pub async fn first_acknowledged(
     ledger: &Arc<Ledger>,
     nodes: &[(usize, SocketAddr)],
@@ -283,7 +283,7 @@ pub async fn first_acknowledged(
         tokio::spawn(async move {
             let mut client = Client::new(address, PROBE_PATIENCE);
             if ledger.write(&mut client, node).await == Said::Done {
-                // Only the first answer is used. The receiver may no longer exist when the others arrive.
+                // Only the first acknowledgement is used. The receiver may have been dropped when the others arrive.
                 let _ = answered.try_send(Instant::now());
             }
         });

@@ -1,13 +1,14 @@
-//! Black-box tests: they start real servers, cause faults, and check whether the servers kept their promises.
+//! Black-box tests that start real servers, inject faults, and check that the servers uphold their guarantees.
 //!
-//! The harness uses only the binary of the server, its environment variables, the HTTP v1 API and `rnacos cluster`.
-//! Every scenario ends with a [`verdict::Report`]: *passed*, *violated*, or *void*. A run is void if a requested
-//! fault did not happen, or if too few requests succeeded. Void counts as failed, since such a run proves nothing.
+//! The harness uses only the server binary, its environment variables, the HTTP v1 API and `rnacos cluster`. Every
+//! scenario produces a [`verdict::Report`]: *passed*, *violated*, or *void* (inconclusive). A run is inconclusive if a
+//! requested fault did not occur, or if too few requests succeeded. This counts as a failure, since such a run proves
+//! nothing.
 //!
-//! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that reports whether a
-//! request was carried out, was not, or may have been), [`ledger`] (acknowledged writes and the check that they
-//! exist), [`load`] (CPU load besides the servers), [`disk`] (a disk whose power can be cut), [`strace`] (the system
-//! calls of a server), [`image`] (a data folder in memory). Each scenario is a module that uses them.
+//! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that classifies requests as
+//! succeeded, failed or unknown), [`ledger`] (records and verifies acknowledged writes), [`load`] (background CPU
+//! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`image`] (an in-memory data
+//! directory). Each scenario is a module that uses them.
 
 pub mod agreement;
 pub mod announcement;

@@ -1,4 +1,4 @@
-//! CPU load besides the servers that raises the load average above a limit.
+//! Background CPU load that raises the load average above a threshold.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,8 +25,8 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts a load: `none`, `spin:N` (N busy threads), or a shell command that is started again whenever it ends,
-    /// such as `cargo build --release` after deleting the target folder.
+    /// Starts a load: `none`, `spin:N` (N busy threads), or a shell command that is restarted whenever it exits, such
+    /// as `cargo build --release` after deleting the target directory.
     pub fn start(what: &str, directory: &Path) -> anyhow::Result<Self> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut load = Self {

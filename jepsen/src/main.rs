@@ -1,4 +1,5 @@
-//! `jepsen`: a subcommand per scenario. Exit codes: 0 passed, 1 violated, 2 void, 3 could not be run.
+//! The `jepsen` CLI, with one subcommand per scenario. Exit codes: 0 passed, 1 violated, 2 void (inconclusive), 3
+//! failed to run.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -17,17 +18,17 @@ use jepsen::{
     small_volume, syncs, upgrade,
 };
 
-/// Black-box proofs against real server processes.
+/// Black-box fault-injection tests against real server processes.
 #[derive(Debug, Parser)]
 #[command(version, about)]
 struct Arguments {
-    /// Server binary.
+    /// Path to the server binary.
     #[arg(long, global = true, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Folder in which data folders and logs are made; the system's temporary folder if not given.
+    /// Directory for data directories and logs [default: the system's temporary directory].
     #[arg(long, global = true)]
     scratch: Option<PathBuf>,
-    /// Keep data folders and logs even if the run passed.
+    /// Keep data directories and logs even if the run passes.
     #[arg(long, global = true)]
     keep: bool,
     /// Print the report as JSON as well.
@@ -39,114 +40,118 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Scenario {
-    /// The announcement's three-node example for configs: publish on each node, get on each.
+    /// Run the three-node config example of the r-nacos announcement: publish and read on each node.
     Announcement {
-        /// Take the announcement's ports (8848 to 8850, 9848 to 9850) instead of free ones.
+        /// Use the ports from the announcement (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
-    /// The announcement's three-node example for instances: register on each node, list on each.
+    /// Run the three-node naming example of the r-nacos announcement: register and list on each node.
     NamingAnnouncement {
-        /// Take the announcement's ports (8848 to 8850, 9848 to 9850) instead of free ones.
+        /// Use the ports from the announcement (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
-    /// Faults from a seed while instances are registered, kept, moved and ended; who is alive is listed, who is not is not.
+    /// Inject seeded faults while instances register, move and deregister; check that exactly the live ones are listed.
     Naming(Naming),
-    /// A partly broken cluster: low or stalled disks, broken links, wrong clocks, damaged members (needs root).
+    /// Test a degraded cluster: full or stalled disks, broken links, clock skew, corrupt members (requires root).
     Degraded(degraded::Plan),
-    /// First starts on fresh folders while the machine is busy: N of N serve what they acknowledge.
+    /// Start servers with empty data directories on a busy machine; check that each serves its acknowledged writes.
     FirstStarts {
         /// Number of starts.
         #[arg(long, default_value_t = 30)]
         count: usize,
-        /// Load beside them: `spin:N`, `none`, or a shell command that is repeated.
+        /// Background load: `spin:N`, `none`, or a shell command to run repeatedly.
         #[arg(long, default_value = "spin:16")]
         load: String,
         /// Load average that must be exceeded before each start.
         #[arg(long, default_value_t = 8.0)]
         load_average: f64,
     },
-    /// kill -9 of the leader under load: nothing acknowledged is lost, the first write follows soon.
+    /// Kill the leader under load; check that no acknowledged write is lost and that failover is fast.
     LeaderKill(LeaderKill),
-    /// kill -9 of the leader at the moment for which a change was planned: it is published once.
+    /// Kill the leader at the scheduled time of a change; check that the change is published exactly once.
     GivenTime {
         /// Number of kills.
         #[arg(long, default_value_t = 100)]
         count: usize,
-        /// Seconds between the first and the last clock of the nodes. Needs libfaketime.
+        /// Maximum clock skew between the nodes, in seconds. Requires libfaketime.
         #[arg(long, default_value_t = 0.0)]
         clocks: f64,
-        /// libfaketime.so.1, from the Debian package faketime.
+        /// Path to libfaketime.so.1, from the Debian package faketime.
         #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1")]
         library: PathBuf,
-        /// Seed of the moments.
+        /// Seed for the timing of the kills.
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
-    /// kill -9 of all nodes at once under load: everything acknowledged is there.
+    /// Kill all nodes simultaneously under load; check that no acknowledged write is lost.
     KillAll(Rounds),
-    /// As kill-all, and everything that was not synced is gone (needs root and loop devices).
+    /// Like kill-all, but also discard unsynced data (requires root and loop devices).
     PowerCut(Rounds),
-    /// A data volume that is filled with configs and emptied by deletes again and again (needs root).
+    /// Repeatedly fill a data volume with configs and free it by deleting them (requires root).
     SmallVolume {
-        /// Size of the volume in MiB; one run for each.
+        /// Volume sizes in MiB; one run per size.
         #[arg(long, value_delimiter = ',', default_value = "300,1024", value_parser = clap::value_parser!(u64).range(200..=1 << 20))]
         size: Vec<u64>,
-        /// How many times each is filled and emptied.
+        /// Number of times to fill and empty each volume.
         #[arg(long, default_value_t = 5)]
         rounds: usize,
     },
-    /// A leader stopped with requests queued on it: what it then acknowledges stays.
+    /// Pause a leader with queued requests; check that the writes it acknowledges after resuming are durable.
     PauseLeader {
         /// Number of pauses.
         #[arg(long, default_value_t = 5)]
         rounds: usize,
-        /// Seconds of each pause.
+        /// Duration of each pause, in seconds.
         #[arg(long, default_value_t = 9.0)]
         seconds: f64,
     },
-    /// 1, 3, 5 and 3 nodes under writes, a rolling restart, a lost disk, by `rnacos cluster`.
+    /// Scale through 1, 3, 5 and 3 nodes with `rnacos cluster` under writes, with a rolling restart and a lost disk.
     Scale {
-        /// Clients that write all the time.
+        /// Number of clients that write continuously.
         #[arg(long, default_value_t = 4)]
         writers: usize,
         /// Writes per second and client.
         #[arg(long, default_value_t = 50.0)]
         rate: f64,
     },
-    /// Three nodes of an older version are replaced one by one by this one, back, and again, under load.
+    /// Run a rolling upgrade of three nodes from an older version, a rollback and a second upgrade, under load.
     Upgrade(Upgrade),
-    /// A cluster of an older version is upgraded, then logins are required: no application is refused.
+    /// Upgrade a cluster of an older version, then enforce authentication; check that no application is rejected.
     Logins {
         /// Binary of the older version.
         #[arg(long, value_name = "OLD_BINARY")]
         from: PathBuf,
-        /// How many times the usual an answer may take: for slow machines.
+        /// Multiplier for request timeouts. Increase it on slow machines.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
         patience: u32,
     },
-    /// Old members after a recovery, an old copy of a folder, a copy beside the original: the others serve on.
+    /// Start old members after a recovery, an outdated copy of a data directory, and a duplicate node; check that the
+    /// others keep serving.
     OldFolders,
-    /// An older copy of a node's data folder is put back: nothing is missing in the end, or the cluster says so.
+    /// Restore an outdated copy of a node's data directory; check that no data is lost, or that the cluster reports the
+    /// loss.
     PutBack,
-    /// A node of an older version is killed under full load: this version opens its folder whole.
+    /// Kill a node of an older version under full load; check that this version opens its data directory intact.
     OldCrash(old_crash::Plan),
-    /// Each file of a data folder is damaged, each system call of a start fails: nothing is lost or served wrongly.
+    /// Corrupt each file of a data directory and fail each startup system call; check that no data is lost or served
+    /// incorrectly.
     Folder(folder::Plan),
-    /// A year with few writes and a moved clock: folder and memory stay in proportion to the data (needs faketime).
+    /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
+    /// faketime).
     QuietYear(quiet_year::Plan),
-    /// strace: a sync on a majority before each answer, and how many writes share one.
+    /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
-    /// Faults from a seed while clients compare, set and read registers; linearizability is checked.
+    /// Inject seeded faults while clients read, write and compare-and-set registers; check linearizability.
     Chaos(Chaos),
-    /// Servers built to be wrong (`--features seeded-bugs`): chaos, or naming, finds each bug.
+    /// Check that chaos or naming detects each bug of a server built with `--features seeded-bugs`.
     Seeded(Seeded),
-    /// Strangers do their worst to the gRPC port; clients that behave are served all the same.
+    /// Send hostile traffic to the gRPC port; check that well-behaved clients are still served.
     Hostile(Hostile),
-    /// Clean errors with a next step.
+    /// Check that misconfigured servers report clear, actionable errors.
     Errors {
-        /// Only these cases.
+        /// Run only these cases.
         #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(errors::CASES))]
         only: Vec<String>,
     },
@@ -160,7 +165,7 @@ struct LeaderKill {
     /// Number of nodes.
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Clients that write all the time.
+    /// Number of clients that write continuously.
     #[arg(long, default_value_t = 8)]
     writers: usize,
     /// Writes per second and client.
@@ -176,89 +181,90 @@ struct Upgrade {
     /// Binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     from: PathBuf,
-    /// Clients that write all the time.
+    /// Number of clients that write continuously.
     #[arg(long, default_value_t = 4)]
     writers: usize,
     /// Writes per second and client.
     #[arg(long, default_value_t = 50.0)]
     rate: f64,
-    /// Clients over gRPC that keep an instance registered and subscribe to its service.
+    /// Number of gRPC clients that keep an instance registered and subscribe to its service.
     #[arg(long, default_value_t = 30)]
     clients: u32,
     /// Seconds of load between two replacements.
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
-    /// How many times the usual an answer may take: for slow machines.
+    /// Multiplier for request timeouts. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     patience: u32,
 }
 
 #[derive(Debug, Args)]
 struct Chaos {
-    /// Seed of everything that is drawn; a fresh one if not given. It is printed.
+    /// Seed for all random choices. It is printed for reproduction [default: random].
     #[arg(long)]
     seed: Option<u64>,
-    /// Seconds with faults, per run.
+    /// Duration of the fault phase per run, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Number of runs; each further one takes the next seed.
+    /// Number of runs; each additional run uses the next seed.
     #[arg(long, default_value_t = 1)]
     runs: u64,
     /// Number of nodes.
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Faults that must happen; all that are possible here if not given.
+    /// Faults that must occur [default: all that this machine supports].
     #[arg(long, value_enum, value_delimiter = ',')]
     faults: Option<Vec<Group>>,
-    /// How many times the usual the servers may take to start, to heal and to end: for slow machines.
+    /// Multiplier for the start, recovery and shutdown timeouts. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     patience: u32,
-    /// A void run is tried again so many times, each time with the next seed.
+    /// Number of retries for inconclusive runs, each with the next seed.
     #[arg(long, default_value_t = 0)]
     again: u64,
-    /// How links between nodes are cut.
+    /// How to simulate network partitions.
     #[arg(long, value_enum, default_value_t = Kind::Auto)]
     network: Kind,
-    /// Where history.json, timeline.html and report.json go, a folder per seed.
+    /// Output directory for history.json, timeline.html and report.json, with one subdirectory per seed.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
 }
 
 #[derive(Debug, Args)]
 struct Naming {
-    /// Seed of everything that is drawn; a fresh one if not given. It is printed.
+    /// Seed for all random choices. It is printed for reproduction [default: random].
     #[arg(long)]
     seed: Option<u64>,
-    /// Seconds with faults, per run.
+    /// Duration of the fault phase per run, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Number of runs; each further one takes the next seed.
+    /// Number of runs; each additional run uses the next seed.
     #[arg(long, default_value_t = 1)]
     runs: u64,
     /// Number of nodes.
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Faults that must happen: kill, pause, partition. `--faults=` is none at all.
+    /// Faults that must occur: kill, pause, partition. Use `--faults=` for none.
     #[arg(long, value_delimiter = ',', default_value = "kill,pause,partition", value_parser = naming_fault)]
     faults: Vec<Option<Group>>,
-    /// How many times the usual the servers may take to start, to heal and to end: for slow machines.
+    /// Multiplier for the start, recovery and shutdown timeouts. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     patience: u32,
-    /// A void run is tried again so many times, each time with the next seed.
+    /// Number of retries for inconclusive runs, each with the next seed.
     #[arg(long, default_value_t = 0)]
     again: u64,
-    /// How links between nodes are cut.
+    /// How to simulate network partitions.
     #[arg(long, value_enum, default_value_t = Kind::Auto)]
     network: Kind,
-    /// Seconds for which lists must stay what they are at the end: as long as what is late may come, by default.
+    /// Seconds for which the final instance lists must remain stable. The default covers the maximum delay of a late
+    /// change.
     #[arg(long, default_value_t = naming::REST.as_secs())]
     rest: u64,
-    /// Where record.json and report.json go, a folder per seed.
+    /// Output directory for record.json and report.json, with one subdirectory per seed.
     #[arg(long, default_value = "target/naming")]
     output: PathBuf,
 }
 
-/// Parses a group of faults that can affect instances. An empty text means no faults.
+/// Parses a group of faults that can affect instances. An empty string means no faults.
 fn naming_fault(word: &str) -> Result<Option<Group>, String> {
     match word {
         "" => Ok(None),
@@ -271,50 +277,50 @@ fn naming_fault(word: &str) -> Result<Option<Group>, String> {
 
 #[derive(Debug, Args)]
 struct Hostile {
-    /// Seed of what is random.
+    /// Seed for all random choices.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Seconds of each of the two rounds, or of a flood.
+    /// Duration of each of the two rounds, or of a flood, in seconds.
     #[arg(long, default_value_t = 30)]
     seconds: u64,
-    /// Only these attacks.
+    /// Run only these attacks.
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(hostile::names()))]
     only: Vec<String>,
-    /// Connections that send nothing.
+    /// Number of connections that send nothing.
     #[arg(long, default_value_t = 2_000)]
     silent: usize,
-    /// Milliseconds within which 99 of 100 requests of those who behave must be answered [default: 1000; 50 with --case].
+    /// Maximum p99 latency of well-behaved clients, in milliseconds [default: 1000; 50 with --case].
     #[arg(long)]
     p99: Option<u64>,
-    /// Instead of attacks: this kind of overload on three nodes, with released SDKs as judges.
+    /// Run this overload case on three nodes instead of the attacks, with released SDKs as probes.
     #[arg(long, value_parser = hostile::overload::CASES, conflicts_with = "only")]
     case: Option<String>,
-    /// Folder of the SDKs that `tests/suites/sdk/run --prepare` has built.
+    /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
     #[arg(long, default_value = "target/sdk")]
     sdks: PathBuf,
-    /// Clients that return in the case `storm`.
+    /// Number of clients that reconnect in the `storm` case.
     #[arg(long, default_value_t = 15_000)]
     clients: u32,
 }
 
 #[derive(Debug, Args)]
 struct Seeded {
-    /// Only these bugs.
+    /// Test only these bugs.
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
-    /// First seed; a fresh one if not given.
+    /// First seed [default: random].
     #[arg(long)]
     seed: Option<u64>,
-    /// Seconds with faults, per run.
+    /// Duration of the fault phase per run, in seconds.
     #[arg(long, default_value_t = 30)]
     seconds: u64,
-    /// Runs within which a bug must be found.
+    /// Maximum number of runs to detect each bug.
     #[arg(long, default_value_t = 8)]
     runs: u64,
-    /// How links between nodes are cut.
+    /// How to simulate network partitions.
     #[arg(long, value_enum, default_value_t = Kind::Auto)]
     network: Kind,
-    /// Where history.json, timeline.html and report.json go, a folder per bug and seed.
+    /// Output directory for history.json, timeline.html and report.json, with one subdirectory per bug and seed.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
 }
@@ -327,7 +333,7 @@ struct Rounds {
     /// Number of nodes.
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Seed of the moments.
+    /// Seed for the timing of the faults.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
@@ -345,13 +351,13 @@ fn main() -> ExitCode {
 fn carry_out() -> anyhow::Result<u8> {
     let mut arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
-        // clap itself would exit with 2, which here means a void run.
+        // clap would exit with code 2, which this tool uses for an inconclusive run.
         Err(error) => {
             error.print()?;
             return Ok(if error.use_stderr() { 3 } else { 0 });
         }
     };
-    // This comes before any thread or folder is created, since it may run this command again inside a namespace.
+    // This must run before any thread or directory is created, since it may re-execute the command inside a namespace.
     match &mut arguments.scenario {
         Scenario::Chaos(chaos) => chaos.network = network::enter(chaos.network)?,
         Scenario::Seeded(seeded) => seeded.network = network::enter(seeded.network)?,
@@ -526,7 +532,7 @@ struct Runs {
     seed: u64,
     passed: u64,
     wanted: u64,
-    /// Number of void runs that may still be repeated.
+    /// Number of remaining retries for inconclusive runs.
     again: u64,
     table: Vec<String>,
 }
@@ -542,9 +548,9 @@ impl Runs {
         }
     }
 
-    /// Takes the report of a run, and returns the final report if no further run is needed: after the first run that
-    /// did not pass, or after the last requested one. A void run is repeated if repetitions are left. The final
-    /// report ends with a table of all runs.
+    /// Records the report of a run. Returns the final report after the first run that did not pass, or after the last
+    /// requested run. An inconclusive run is retried while retries remain. The final report ends with a table of all
+    /// runs.
     fn ends_with(&mut self, report: Report, figure: &str) -> anyhow::Result<Option<Report>> {
         let (seed, verdict) = (self.seed, report.verdict());
         self.table

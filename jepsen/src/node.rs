@@ -17,19 +17,19 @@ use crate::api::{Client, Outcome, RaftStatus};
 /// Time limit for a paused process to finish its syncs.
 const STOP_WITHIN: Duration = Duration::from_secs(60);
 
-/// Interval at which a condition is checked again while waiting for it.
+/// Polling interval when waiting for a condition.
 pub const POLL: Duration = Duration::from_millis(20);
 
-/// Parameters of a node. They are the same at every start, as with a real operator.
+/// Parameters of a node. They are the same on every start, as in a real deployment.
 #[derive(Debug, Clone)]
 pub struct Spec {
     /// Server binary.
     pub server: PathBuf,
-    /// Command before the binary (`nsenter …`, `strace …`); may be empty.
+    /// Wrapper command for the binary (`nsenter …`, `strace …`); may be empty.
     pub wrapper: Vec<OsString>,
     /// RNACOS_RAFT_NODE_ID.
     pub id: u64,
-    /// Address on which the node listens and gets requests.
+    /// Address on which the node listens.
     pub host: IpAddr,
     /// HTTP port.
     pub http: u16,
@@ -37,13 +37,13 @@ pub struct Spec {
     pub grpc: u16,
     /// RNACOS_RAFT_NODE_ADDR: address at which other nodes connect to it.
     pub advertised: String,
-    /// RNACOS_RAFT_JOIN_ADDR; `None` if the node founds a cluster.
+    /// RNACOS_RAFT_JOIN_ADDR; `None` if the node bootstraps a cluster.
     pub join: Option<String>,
     /// Working directory, which also contains the log output.
     pub directory: PathBuf,
     /// RNACOS_CONFIG_DB_DIR.
     pub data: PathBuf,
-    /// Further environment variables. They override the ones above.
+    /// Additional environment variables. They override the ones above.
     pub extra: Vec<(String, String)>,
 }
 
@@ -73,7 +73,7 @@ impl Spec {
         SocketAddr::new(self.host, self.http)
     }
 
-    /// The environment variables as in the announcement.
+    /// Returns the environment variables, as in the r-nacos announcement.
     #[must_use]
     pub fn environment(&self) -> Vec<(String, String)> {
         let mut environment: Vec<(String, String)> = [
@@ -136,7 +136,7 @@ impl Node {
         }
     }
 
-    /// Starts the process. Does not wait until the node answers.
+    /// Starts the process. Does not wait until the node is ready.
     pub fn start(&mut self) -> anyhow::Result<()> {
         anyhow::ensure!(!self.runs(), "node {} is already running", self.spec.id);
         let child = self
@@ -162,14 +162,14 @@ impl Node {
         !self.paused && self.runs()
     }
 
-    /// Process id; `None` if the node is not started.
+    /// Process ID; `None` if the node is not started.
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(Child::pid)
     }
 
-    /// Sends kill -9 and returns at once. The process may exist until the disk has finished a running sync, but none
-    /// of its threads runs any more.
+    /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending sync, but
+    /// none of its threads runs any more.
     pub fn kill_now(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child {
             child.signal(Signal::KILL)?;
@@ -178,7 +178,7 @@ impl Node {
         Ok(())
     }
 
-    /// Sends kill -9 and returns once the process has ended. Does nothing if the node does not run.
+    /// Sends SIGKILL and waits until the process has exited. Does nothing if the node is not running.
     pub fn kill(&mut self) -> anyhow::Result<()> {
         if let Some(mut child) = self.child.take() {
             child.kill()?;
@@ -187,7 +187,7 @@ impl Node {
         Ok(())
     }
 
-    /// Sends SIGTERM. The process may take some time to end. Does nothing if the node does not run.
+    /// Sends SIGTERM without waiting for the process to exit. Does nothing if the node is not running.
     pub fn ask_to_end(&mut self) -> anyhow::Result<()> {
         self.resume()?;
         if let Some(child) = &mut self.child {
@@ -196,8 +196,8 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until the process has ended after SIGTERM, and kills it after `patience`. Returns its exit status if it
-    /// ended by itself.
+    /// Waits for the process to exit after SIGTERM, and kills it after `patience`. Returns the exit status if it exited
+    /// on its own.
     pub async fn wait_for_end(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + patience;
         loop {
@@ -241,7 +241,7 @@ impl Node {
         if was_paused { Ok(()) } else { self.resume() }
     }
 
-    /// Continues the process with SIGCONT.
+    /// Resumes the process with SIGCONT.
     pub fn resume(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child
             && self.paused
@@ -264,17 +264,17 @@ impl Node {
         self.child.as_ref().map(Child::said).unwrap_or_default()
     }
 
-    /// Exit status, if the process has ended by itself.
+    /// Returns the exit status if the process has exited on its own.
     pub fn ended(&mut self) -> anyhow::Result<Option<ExitStatus>> {
         self.child.as_mut().map_or(Ok(None), |child| Ok(child.ended()?))
     }
 
-    /// Status of the raft group; `None` if the node does not answer within a second.
+    /// Returns the Raft status, or `None` if the node does not respond within a second.
     pub async fn raft_status(&self) -> Option<RaftStatus> {
         self.client(Duration::from_secs(1)).raft_status().await.ok()
     }
 
-    /// Waits until the node acknowledges a publish. Returns an error with the node's output if it ends, or after
+    /// Waits until the node acknowledges a publish. Returns an error with the node's output if it exits, or after
     /// `patience`.
     pub async fn wait_until_it_writes(&mut self, patience: Duration) -> anyhow::Result<Duration> {
         let begun = Instant::now();
@@ -315,7 +315,7 @@ pub fn tail(text: &str) -> String {
     lines[lines.len().saturating_sub(LINES)..].join("\n")
 }
 
-/// Whether a thread of a process is neither stopped nor gone.
+/// Returns true if any thread of the process is neither stopped nor exited.
 fn has_running_thread(pid: u32) -> bool {
     let tasks = std::fs::read_dir(format!("/proc/{pid}/task"))
         .into_iter()

@@ -1,7 +1,7 @@
-//! A lone node of an older version is killed under full load, and this version opens its folder.
+//! Kills a single node of an older version under full load, and opens its data directory with this version.
 //!
-//! Version 0.3 lets up to 100 runs of the state wait for a merge while writes keep coming. The kill comes when many
-//! are waiting.
+//! Version 0.3 lets up to 100 sorted runs of the state wait for compaction while writes keep arriving. The node is
+//! killed when many are waiting.
 
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
@@ -24,15 +24,15 @@ use crate::verdict::{Report, tell};
 /// Number of clients that write large configs as fast as they can.
 const WRITERS: u32 = 8;
 
-/// Number of configs that each of them writes in turn.
+/// Number of configs that each writer updates round-robin.
 const CONFIGS_EACH: u32 = 16;
 
 const CONTENT_BYTES: usize = 200_000;
 
-/// Changes that the server keeps of one config.
+/// Number of history entries that the server keeps per config.
 const HISTORY_MAX: u32 = 100;
 
-/// Maximum time for the runs to gather.
+/// Maximum time for the sorted runs to accumulate.
 const LOAD_LASTS: Duration = Duration::from_secs(300);
 
 /// Parameters of the scenario.
@@ -41,23 +41,23 @@ pub struct Plan {
     /// Binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     pub from: PathBuf,
-    /// Number of table files of the state at which the node is killed. Each run has one, of about 8 MiB.
+    /// Kill the node when its state has this many table files. Each sorted run has one, of about 8 MiB.
     #[arg(long, default_value_t = 80)]
     pub tables: usize,
 }
 
-/// How often a config was written. A write without an answer may have happened.
+/// Number of writes to a config. A write without a response may have been applied.
 #[derive(Debug, Clone)]
 struct Written {
     config: u32,
     times: RangeInclusive<u32>,
 }
 
-/// Fills and kills the older node. The new one must serve everything: at once, and after a kill of its own.
+/// Fills and kills the older node. The new version must serve all data, both immediately and after it is killed itself.
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("old-crash");
     let mut spec = Cluster::specs(&plan.from, 1, scratch.path())?.remove(0);
-    // A client stops at a write without an answer, so a busy machine must not cause one.
+    // A client stops after a write without a response, so a busy machine must not cause one.
     spec.extra
         .push(("RNACOS_WRITE_TIMEOUT_MS".into(), "60000".into()));
     let mut node = Node::new(spec);
@@ -77,7 +77,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     {
         sleep(POLL * 5).await;
     }
-    // On a full volume the server gives up its history, which would look like a loss.
+    // On a full volume the server drops its history, which would look like data loss.
     anyhow::ensure!(
         node.runs() && !node.said().contains("volume is nearly full"),
         "the older node exited, or its volume is full; output:\n{}",
@@ -148,7 +148,7 @@ fn key(config: u32) -> String {
     format!("large.{config}")
 }
 
-/// Writes the configs of one client in turn, until a write fails.
+/// Writes the configs of one client round-robin, until a write fails.
 async fn write(address: SocketAddr, writer: u32, contents: Arc<Contents>) -> Vec<Written> {
     let mut client = Client::new(address, START_PATIENCE);
     let configs = writer * CONFIGS_EACH..(writer + 1) * CONFIGS_EACH;
@@ -173,7 +173,8 @@ async fn write(address: SocketAddr, writer: u32, contents: Arc<Contents>) -> Vec
     all
 }
 
-/// The text of a config must be its last acknowledged one, or that of the write in flight. Its history must match.
+/// Checks that a config has the content of its last acknowledged write or of the write in flight, and that its history
+/// matches.
 fn judge(
     written: &Written,
     contents: &Contents,

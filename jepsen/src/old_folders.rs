@@ -1,7 +1,7 @@
-//! Old data folders that come back. A majority is lost and the rest is recovered; then the lost nodes start again
-//! with their old data. A node of another cluster connects. A folder is replaced by an older copy of itself. A copy
-//! of a folder is started while the original runs. In each case the other nodes must continue to work, and no
-//! acknowledged write may be lost.
+//! Tests nodes that return with outdated data directories. A majority is lost and the cluster is recovered; then the
+//! lost nodes restart with their old data. A node of another cluster connects. A data directory is replaced by an older
+//! copy. A copy of a data directory is started while the original node runs. In each case the other nodes must keep
+//! working, and no acknowledged write may be lost.
 
 use std::path::Path;
 use std::process::Command;
@@ -22,8 +22,8 @@ const WRITERS: usize = 4;
 /// Writes per second and writer.
 const RATE: f64 = 50.0;
 
-/// Time in which a node that comes back has certainly connected to the others. It does so within a second, and gets
-/// its answer at once.
+/// Time within which a returning node has definitely connected to the others. It connects within a second, and gets an
+/// immediate response.
 const CALLS_WITHIN: Duration = Duration::from_secs(15);
 
 /// Maximum duration of a write while a foreign node connects. It allows for a slow disk, but not for an election.
@@ -95,7 +95,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// A stopped node of another cluster. In its membership, node 1 has the address of this cluster's node 1.
+/// Creates a stopped node of another cluster. In its membership, node 1 has the address of this cluster's node 1.
 async fn stranger_that_lists(server: &Path, specs: &[Spec], directory: &Path) -> anyhow::Result<Node> {
     let port = loadtest::ports::pairs(4)?;
     let port = port
@@ -130,7 +130,7 @@ fn force_single(server: &Path, node: &Node) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Node 3 gets the data from before its last start and the last writes, as if restored from a backup.
+/// Reverts node 3 to its data from before its last start and the latest writes, as if restored from a backup.
 async fn put_an_old_copy_back(
     cluster: &mut Cluster,
     ledger: &Arc<Ledger>,
@@ -163,7 +163,7 @@ async fn put_an_old_copy_back(
     Ok(())
 }
 
-/// Starts a copy of node 3's folder at another address while node 3 runs.
+/// Starts a copy of node 3's data directory at another address while node 3 is running.
 async fn run_a_copy(cluster: &mut Cluster, ledger: &Arc<Ledger>, report: &mut Report) -> anyhow::Result<()> {
     let port = loadtest::ports::pairs(1)?;
     let port = port.first().copied().unwrap_or_default();
@@ -222,7 +222,7 @@ impl Watch {
         }
     }
 
-    /// After `who` has connected: the node must still run, and writes must have continued.
+    /// Checks that, after `who` has connected, the node is still running and writes have continued.
     async fn end(self, node: &mut Node, who: &str, report: &mut Report) {
         // The foreign node connects repeatedly. This leaves time for several attempts.
         sleep(Duration::from_secs(2)).await;

@@ -1,9 +1,8 @@
 //! A paused leader: SIGSTOP for 9 s while requests are queued on it, then SIGCONT.
 //!
-//! During the pause the other nodes elect a new leader. When the old one continues, it still takes itself for the
-//! leader for a moment, and has requests in its socket buffers. Every write that it then acknowledges must survive.
-//! Its answers to linearizable reads must not be older than the writes that the new leader has acknowledged
-//! meanwhile.
+//! During the pause the other nodes elect a new leader. When the old leader resumes, it briefly still believes that it
+//! is the leader, and has requests in its socket buffers. Every write that it then acknowledges must survive. Its
+//! responses to linearizable reads must not be older than the writes that the new leader acknowledged in the meantime.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +16,7 @@ use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
 use crate::ledger::{Ledger, Said, Writers, first_acknowledged};
 use crate::verdict::{Report, tell};
 
-/// Number of writes queued on the paused leader. Each uses a connection of its own that was opened before the pause.
+/// Number of writes queued on the paused leader. Each uses its own connection, opened before the pause.
 const QUEUED: usize = 32;
 
 /// Number of clients that write to all nodes during the whole test.

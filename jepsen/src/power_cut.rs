@@ -1,4 +1,4 @@
-//! Power cut of all nodes: kill -9, and all data that was not synced is lost.
+//! Simulates a power failure of all nodes: the processes are killed, and all unsynced data is lost.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,8 +21,8 @@ const RATE: f64 = 50.0;
 
 /// Cuts the power of all `nodes` nodes `rounds` times under load.
 ///
-/// In odd rounds the processes are killed first. In even rounds the disks fail while the processes run. This finds
-/// servers that acknowledge writes although the sync failed. The run is void if disks cannot be mounted.
+/// In odd rounds the processes are killed first. In even rounds the disks fail while the processes run, which detects
+/// servers that acknowledge writes although the sync failed. The run is inconclusive if disks cannot be mounted.
 pub async fn run(
     server: &Path,
     scratch: &Scratch,
@@ -48,7 +48,7 @@ pub async fn run(
     for (spec, disk) in specs.iter_mut().zip(&disks) {
         spec.data = disk.path().join("db");
     }
-    // This is declared after the disks, so that the processes end before the disks are unmounted.
+    // Declared after the disks, so that the processes exit before the disks are unmounted.
     let mut cluster = Cluster::form(specs).await?;
     let ledger = Arc::new(Ledger::default());
     let mut dice = Dice::new(seed);

@@ -1,6 +1,6 @@
-//! A node's data folder is replaced by an older copy of itself, as when a machine is restored from a snapshot, while
-//! another node also lacks the newest writes. Writes that two of three nodes have lost cannot always be restored. So
-//! in the end either all acknowledged writes must exist, or the cluster must report the loss.
+//! Replaces a node's data directory with an older copy, as when a machine is restored from a snapshot, while another
+//! node is also missing the latest writes. Writes that two of three nodes have lost cannot always be recovered, so in
+//! the end either all acknowledged writes must exist, or the cluster must report the loss.
 
 use std::fs;
 use std::path::Path;
@@ -20,10 +20,10 @@ use crate::verdict::{Report, tell};
 /// Number of acknowledged writes that are missing in the copy.
 const LATER: usize = 20;
 
-/// Maximum time from SIGTERM to the end of a node.
+/// Maximum time from SIGTERM until a node exits.
 const ENDS: Duration = Duration::from_secs(20);
 
-/// Time for which two nodes without the newest writes run before the node that has them is started.
+/// How long the two nodes without the latest writes run before the node that has them is started.
 const ALONE: Duration = Duration::from_secs(3);
 
 /// Restores an older copy, and waits until all acknowledged writes exist or a loss is reported.
@@ -88,7 +88,7 @@ fn seconds(since: Instant) -> String {
     format!("{:.1} s", since.elapsed().as_secs_f64())
 }
 
-/// Number of acknowledged writes that are missing, summed over all nodes; `None` if a node does not answer.
+/// Returns the number of missing acknowledged writes, summed over all nodes; `None` if a node does not respond.
 async fn missing(cluster: &Cluster) -> Option<usize> {
     let mut missing = 0;
     for node in &cluster.nodes {
@@ -103,7 +103,7 @@ async fn missing(cluster: &Cluster) -> Option<usize> {
     Some(missing)
 }
 
-/// True if `cluster status` reports data that differs or was lost.
+/// Returns the alert line from `cluster status` if any node reports diverged or lost data.
 async fn alarm(server: &Path, cluster: &Cluster) -> Option<String> {
     for node in &cluster.nodes {
         let said = status(server, node).await.unwrap_or_default();
@@ -122,7 +122,7 @@ async fn alarm(server: &Path, cluster: &Cluster) -> Option<String> {
 async fn status(server: &Path, node: &Node) -> Option<String> {
     let mut command = Command::new(server);
     command.args(["cluster", "status", "--at", &node.spec.advertised]);
-    // Settings of this machine must not influence the run.
+    // The host's environment must not affect the run.
     command.env_clear().current_dir(&node.spec.directory);
     let output = tokio::task::spawn_blocking(move || command.output())
         .await

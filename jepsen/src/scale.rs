@@ -19,10 +19,10 @@ use crate::verdict::{Durations, Report, tell};
 const MOST: usize = 5;
 const STAY: usize = 3;
 
-/// Maximum time until a removed node has noticed this and ended.
+/// Maximum time until a removed node detects its removal and exits.
 const FINDS_OUT: Duration = Duration::from_secs(30);
 
-/// Promise: a node without load ends within this time after SIGTERM, including the transfer of leadership.
+/// Guaranteed time within which an idle node exits after SIGTERM, including the leadership transfer.
 const STOPS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Runs all steps once.
@@ -33,7 +33,7 @@ pub async fn run(server: &Path, scratch: &Scratch, writers: usize, rate: f64) ->
         nodes: specs.into_iter().map(Node::new).collect(),
     };
     start(&mut cluster.nodes[0]).await?;
-    // Nodes that are not started yet refuse connections. That is a definite answer, so the writers can use all
+    // Nodes that are not started yet refuse connections. That is a definite failure, so the writers can use all
     // addresses.
     let addresses = cluster.addresses()[..STAY].to_vec();
     let ledger = Arc::new(Ledger::default());
@@ -64,7 +64,7 @@ async fn start(node: &mut Node) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Reduces the cluster from five to three nodes. The two removed nodes must report this and end.
+/// Scales the cluster from five to three nodes. The two removed nodes must log their removal and exit.
 async fn leave(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let mut removals = Durations::default();
     while cluster.nodes.len() > STAY {
@@ -90,7 +90,7 @@ async fn leave(server: &Path, cluster: &mut Cluster, report: &mut Report) -> any
     Ok(())
 }
 
-/// Restarts the nodes one after the other with SIGTERM, each after the previous one answers.
+/// Performs a rolling restart with SIGTERM, restarting each node after the previous one responds.
 async fn restart_all(cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let mut stops = Durations::default();
     for place in 0..cluster.nodes.len() {
@@ -111,7 +111,7 @@ async fn restart_all(cluster: &mut Cluster, report: &mut Report) -> anyhow::Resu
     Ok(())
 }
 
-/// The last node loses its disk. It is refused until it is removed from the cluster, and then joins as a new member.
+/// The last node loses its disk. It is rejected until it is removed from the cluster, and then joins as a new member.
 async fn lose_a_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let place = cluster.nodes.len() - 1;
     let id = (place + 1).to_string();
@@ -135,7 +135,7 @@ async fn lose_a_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) 
     Ok(())
 }
 
-/// Exit status of a process that ended by itself.
+/// Exit status of a process that exited on its own.
 struct Ended {
     code: Option<i32>,
     said: String,
@@ -146,7 +146,7 @@ async fn wait_for_exit(node: &mut Node) -> anyhow::Result<Ended> {
     loop {
         let said = node.said();
         if let Some(status) = node.ended()? {
-            // The last lines of output may arrive after the end of the process.
+            // The last lines of output may arrive after the process has exited.
             let said = if node.said().is_empty() { said } else { node.said() };
             node.wait_for_end(Duration::ZERO).await?;
             return Ok(Ended {
@@ -169,7 +169,7 @@ async fn operator(server: &Path, node: &Node, arguments: &[&str]) -> anyhow::Res
         .arg("cluster")
         .args(arguments)
         .args(["--at", &node.spec.advertised]);
-    // Settings of this machine must not influence the run.
+    // The host's environment must not affect the run.
     command.env_clear().current_dir(&node.spec.directory);
     Ok(tokio::task::spawn_blocking(move || command.output()).await??)
 }

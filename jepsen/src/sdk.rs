@@ -1,4 +1,4 @@
-//! The process of a released SDK. It is a program of `tests/suites/sdk`, which takes commands as lines of JSON.
+//! Drives a released SDK through a program in `tests/suites/sdk`, which reads commands as JSON lines.
 
 use std::collections::HashMap;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -79,7 +79,7 @@ impl Sdk {
         })
     }
 
-    /// Sends a command to the client with this name, and returns what the SDK has returned. Calls may overlap.
+    /// Sends a command to the client with this name, and returns the SDK's result. Calls may run concurrently.
     pub async fn call(&self, client: &str, mut command: Value) -> anyhow::Result<Value> {
         let (sender, answer) = oneshot::channel();
         {
@@ -103,7 +103,7 @@ impl Sdk {
         Ok(answer["ok"].take())
     }
 
-    /// Creates a client of these servers. `options` has further fields of the command, such as a login.
+    /// Creates a client for these servers. `options` contains additional command fields, such as credentials.
     pub async fn connect(
         &self,
         client: &str,

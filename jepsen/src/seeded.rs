@@ -1,4 +1,5 @@
-//! Tests the scenarios chaos and naming themselves: they must find bugs that were put into the server on purpose.
+//! Tests the chaos and naming scenarios themselves: they must detect bugs that were deliberately seeded into the
+//! server.
 //!
 //! The server is built with `--features seeded-bugs`, which releases never use. The variable `SEEDED_BUG` activates
 //! one bug at a time. Each must be found within a limited number of runs; otherwise the scenario counts as violated.
@@ -104,13 +105,13 @@ const CONFESSION: &str = "built with seeded bugs";
 pub struct Plan {
     /// Bugs to look for; all if empty.
     pub only: Vec<String>,
-    /// Seed of the first run. Each further run uses the next number.
+    /// Seed of the first run. Each additional run uses the next number.
     pub first_seed: u64,
-    /// Duration of the part with faults.
+    /// Duration of the fault phase.
     pub duration: Duration,
-    /// Maximum number of runs until a bug must be found.
+    /// Maximum number of runs to detect each bug.
     pub runs: u64,
-    /// Method to cut links.
+    /// How partitions are simulated.
     pub network: Kind,
 }
 
@@ -200,8 +201,8 @@ async fn one(
         nodes: 3,
         faults: Some(bug.faults.to_vec()),
         network: plan.network,
-        // Always uses the long write timeout, whatever the seed is: a server that retries for longer has more chances
-        // to apply a write twice.
+        // Use the long write timeout regardless of the seed: a server that retries for longer has more chances to apply
+        // a write twice.
         write_timeout: Some(chaos::LONG_WRITE_TIMEOUT),
         environment,
         limits: Limits::default(),

@@ -1,8 +1,9 @@
-//! A data volume that is filled by the server's own data: configs, their history, merged tables and snapshots.
+//! Tests a data volume that fills up with the server's own data: configs, their history, compacted tables and
+//! snapshots.
 //!
-//! Configs are written to a single node until it refuses writes. It is restarted while the volume is full, then
-//! configs are deleted, and it must accept writes again. Meanwhile another node joins, which needs a snapshot that
-//! may not fit on the full volume. No process may end by itself, fail to start, or lose acknowledged writes.
+//! Configs are written to a single node until it rejects writes. The node is restarted while the volume is full, then
+//! configs are deleted, and it must accept writes again. Meanwhile another node joins, which needs a snapshot that may
+//! not fit on the full volume. No process may crash, fail to start, or lose acknowledged writes.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,10 +18,10 @@ use crate::disk::SmallVolume;
 use crate::node::{Node, Spec};
 use crate::verdict::{Report, tell};
 
-/// Number of characters of a config's content, besides its number.
+/// Length of a config's content, excluding its number.
 const CONTENT_BYTES: usize = 100_000;
 
-/// Timeout of a request, which may have to wait for a merge on a busy machine.
+/// Timeout of a request, which may have to wait for a compaction on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Maximum time after the last delete until writes are accepted again.
@@ -46,7 +47,7 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
         nodes[0].spec.data = volume.path().join("db");
         nodes[1].spec.join = Some(nodes[0].spec.advertised.clone());
         let filled = fill_and_empty(&mut nodes, &volume, rounds).await;
-        // The processes must end first, since a volume in use cannot be unmounted.
+        // The processes must exit first, since a volume in use cannot be unmounted.
         for node in &mut nodes {
             node.kill()?;
         }
@@ -106,7 +107,8 @@ async fn fill_and_empty(
         anyhow::ensure!(nodes[0].runs(), "the node has exited: {}", nodes[0].said());
         fitted.push(count);
     }
-    // History is only given up for writes. If it leaves no room for a snapshot, the node must say so, and go on with more.
+    // History is dropped only to free space for writes. If there is no space for a snapshot, the node must report this,
+    // and continue once the volume has grown.
     if nodes[0].said().contains("failed to write snapshot; will retry") {
         let said = nodes[0].said();
         anyhow::ensure!(
@@ -128,7 +130,7 @@ fn content(round: usize, number: usize) -> String {
     format!("{round}.{number}.{}", "y".repeat(CONTENT_BYTES))
 }
 
-/// Writes until a write is refused because the volume is full. Returns the number of acknowledged writes.
+/// Writes until a write is rejected because the volume is full. Returns the number of acknowledged writes.
 async fn fill(client: &mut Client, round: usize) -> anyhow::Result<usize> {
     let mut number = 0;
     loop {
@@ -140,7 +142,7 @@ async fn fill(client: &mut Client, round: usize) -> anyhow::Result<usize> {
     }
 }
 
-/// Restarts the node on the full volume, and checks that all acknowledged writes exist.
+/// Checks a sample of the acknowledged writes, waiting for the node if it is still starting.
 async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Result<()> {
     let begun = Instant::now();
     for number in (0..count).step_by(count.div_ceil(20)).chain([count - 1]) {
@@ -161,7 +163,8 @@ async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Resul
     Ok(())
 }
 
-/// Merges release further space for some seconds after the last delete.
+/// Waits until the free space stops growing. Compactions keep releasing space for several seconds after the last
+/// delete.
 async fn until_nothing_is_freed(volume: &SmallVolume) -> anyhow::Result<()> {
     let begun = Instant::now();
     let mut free = volume.free_bytes()?;

@@ -7,7 +7,7 @@ use std::process::Command;
 /// A completed system call.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Call {
-    /// Id of the thread that made it.
+    /// ID of the calling thread.
     pub thread: u32,
     /// Name of the system call.
     pub name: String,
@@ -30,7 +30,7 @@ pub fn available() -> bool {
         .is_ok_and(|status| status.success())
 }
 
-/// Returns the command to put before a server's own, in order to trace these calls of all its threads into `output`.
+/// Returns a wrapper command that traces these calls of all server threads into `output`.
 ///
 /// The kernel filters out all other calls (`--seccomp-bpf`), so counting syncs hardly slows down the server.
 /// `arguments` limits the bytes of written data in the output.
@@ -46,14 +46,14 @@ pub fn wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsString> {
     words.push("signal=none".into());
     words.push("-o".into());
     words.push(output.into());
-    // If strace is killed, the traced process would go on. This option ends both together.
+    // If strace is killed, the traced process would keep running. This option terminates both together.
     words.extend(["--", "setpriv", "--pdeathsig", "KILL", "--"].map(Into::into));
     words
 }
 
-/// Returns the command to put before a server's own, in order to trace it with these further options.
+/// Returns a wrapper command that traces the server with these additional options.
 ///
-/// strace runs beside the server (`-D`) instead of being its parent. So the end of the process is that of the server.
+/// strace runs detached (`-D`) instead of as the server's parent, so the process that exits is the server itself.
 #[must_use]
 pub fn beside(options: &[&str], output: &Path) -> Vec<OsString> {
     let always = [
@@ -74,8 +74,8 @@ pub fn beside(options: &[&str], output: &Path) -> Vec<OsString> {
     words
 }
 
-/// Returns the command to put before a server's own, so that a system call fails with `error`, such as `EIO`. In each
-/// thread, it is the call with this name and `number` among those that use `path`.
+/// Returns a wrapper command that makes a system call fail with `error`, such as `EIO`. In each thread, the failing
+/// call is occurrence `number` of `call` among the calls that use `path`.
 #[must_use]
 pub fn failing(call: &str, path: Option<&Path>, number: u32, error: &str, output: &Path) -> Vec<OsString> {
     let (trace, inject) = (
@@ -83,7 +83,7 @@ pub fn failing(call: &str, path: Option<&Path>, number: u32, error: &str, output
         format!("inject={call}:error={error}:when={number}"),
     );
     let mut options = vec!["-e", &trace, "-e", &inject];
-    // strace compares paths as texts, so a slash at the end must go.
+    // strace compares paths as strings, so remove a trailing slash.
     let path = path.map(Path::to_string_lossy);
     if let Some(path) = &path {
         options.extend(["-P", path.trim_end_matches('/')]);
@@ -91,13 +91,13 @@ pub fn failing(call: &str, path: Option<&Path>, number: u32, error: &str, output
     beside(&options, output)
 }
 
-/// True if this output of [`failing`] shows that a call was made to fail.
+/// Returns true if this output of [`failing`] shows that an error was injected.
 #[must_use]
 pub fn has_failed(text: &str) -> bool {
     text.contains("(INJECTED)")
 }
 
-/// Parses the output of strace. Other lines are skipped: process ends, signals, and an incomplete last line.
+/// Parses the output of strace. Skips process exits, signals, and an incomplete last line.
 #[must_use]
 pub fn parse(text: &str) -> Vec<Call> {
     let mut begun: Vec<(&str, &str, f64)> = Vec::new();

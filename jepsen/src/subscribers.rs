@@ -1,5 +1,5 @@
-//! Many clients over gRPC that each keep an instance registered and subscribe to its service. When a node stops, they go
-//! on at the next one, like SDKs. No list that they receive may ever be empty, and at the end each must be whole.
+//! Many gRPC clients that each keep an instance registered and subscribe to its service. When a node stops, they fail
+//! over to the next one, like SDKs. They must never receive an empty list, and at the end every list must be complete.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -25,7 +25,7 @@ const OF_SERVICE: u32 = 10;
 const CHECKED_EVERY: Duration = Duration::from_secs(1);
 /// Timeout of a call.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
-/// Maximum time until all clients have registered, and until all lists are whole at the end.
+/// Maximum time until all clients have registered, and until all lists are complete at the end.
 const ALL_WITHIN: Duration = Duration::from_secs(60);
 
 /// The running clients.
@@ -37,7 +37,7 @@ pub struct Subscribers {
 struct Shared {
     addresses: Vec<SocketAddr>,
     stop: AtomicBool,
-    /// True once every list must have an instance.
+    /// True once no list may be empty.
     all_there: AtomicBool,
     registered: AtomicUsize,
     reconnected: AtomicUsize,
@@ -56,10 +56,10 @@ impl Shared {
 }
 
 impl Subscribers {
-    /// Starts so many clients, and returns when all have registered.
+    /// Starts `count` clients, and returns when all have registered.
     ///
     /// # Errors
-    /// Not all could register in time.
+    /// Fails if not all clients register in time.
     pub async fn start(addresses: &[SocketAddr], count: u32) -> anyhow::Result<Subscribers> {
         let shared = Arc::new(Shared {
             addresses: addresses.to_vec(),
@@ -85,7 +85,7 @@ impl Subscribers {
         Ok(Subscribers { shared, clients })
     }
 
-    /// Waits until each node lists all instances, ends the clients, and adds the results to the report.
+    /// Waits until each node lists all instances, stops the clients, and adds the results to the report.
     pub async fn stop(self, report: &mut Report) {
         if self.clients.is_empty() {
             return;
@@ -141,7 +141,7 @@ async fn all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result
     }
 }
 
-/// Subscribes and returns the number of instances in the answer.
+/// Subscribes and returns the number of instances in the response.
 async fn subscribe(sdk: &mut Sdk, service: &str) -> Result<usize, String> {
     let answer = timeout(ANSWERED_WITHIN, sdk.ask(&subscription(service))).await;
     let answer = answer

@@ -1,4 +1,4 @@
-//! Uses strace to check that a majority syncs before each answer, and to count how many writes share a sync.
+//! Uses strace to check that a majority syncs before each response, and to count how many writes share a sync.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -43,7 +43,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// Nodes under strace with folders of their own, and the output files of strace.
+/// Starts nodes under strace, each with its own directory. Also returns the strace output files.
 async fn traced(
     server: &Path,
     directory: &Path,
@@ -67,7 +67,7 @@ fn now() -> f64 {
         .as_secs_f64()
 }
 
-/// Syncs of the log that completed within a period, without those of the mark or the state.
+/// Counts the log syncs that completed within a period, excluding syncs of the sync mark and the state.
 fn log_syncs(calls: &[Call], from: f64, to: f64) -> usize {
     let within = |call: &&Call| call.entered >= from && call.returned <= to;
     calls.iter().filter(is_log_sync).filter(within).count()
@@ -96,7 +96,7 @@ async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow
         // The pause ensures that no write shares a sync with another one.
         sleep(Duration::from_millis(30)).await;
     }
-    // strace writes its lines with a delay. Its files are complete once the servers have ended.
+    // strace writes its lines with a delay. Its files are complete once the servers have exited.
     drop(cluster);
     let calls: Vec<Vec<Call>> = files
         .iter()

@@ -1,9 +1,8 @@
-//! Replaces the nodes of a cluster of an older version one by one with this version, while clients write, read and
-//! listen. Then goes back to the older version, which is possible as long as the feature level is held, and finally
-//! forward again.
+//! Performs a rolling upgrade from an older version to this one, while clients write, read and listen. Then rolls back
+//! to the older version, which is possible while the feature level is pinned, and finally upgrades again.
 //!
-//! Like SDKs, the clients ask the next node after an error or a timeout. So single requests may fail, but a request
-//! that is repeated for [`RETRIED_FOR`] must succeed.
+//! Like SDKs, the clients try the next node after an error or a timeout. Individual requests may therefore fail, but a
+//! request that is retried for [`RETRIED_FOR`] must succeed.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -24,24 +23,24 @@ use crate::node::{Node, POLL};
 use crate::subscribers::Subscribers;
 use crate::verdict::{Durations, Report, tell};
 
-/// Time within which a request must succeed if it is repeated at the next node after each failure.
+/// Time within which a request must succeed if it is retried on the next node after each failure.
 pub const RETRIED_FOR: Duration = Duration::from_millis(2_500);
 
-/// Maximum time until every listener knows a change.
+/// Maximum time until every listener is notified of a change.
 const TOLD_WITHIN: Duration = Duration::from_secs(5);
 
-/// Maximum time from SIGTERM to the end of a node. It may be answering requests until then.
+/// Maximum time from SIGTERM until a node exits. It may serve requests until then.
 const ENDS_WITHIN: Duration = Duration::from_secs(30);
 
 const NODES: usize = 3;
-/// Data id of the config to which the listeners listen. Its content is the number of its last change.
+/// Data ID of the config that the listeners watch. Its content is the number of its last change.
 const WATCHED: &str = "upgrade.watched";
 /// Interval between two changes of this config.
 const CHANGED_EVERY: Duration = Duration::from_millis(300);
 /// Maximum time for which the server holds a poll. It is shorter than in SDKs, so that polls also begin and end
 /// during a replacement.
 const HOLD: Duration = Duration::from_secs(10);
-/// Setting that holds the feature level of the cluster, so that the older version can be used again.
+/// Setting that pins the feature level of the cluster, so that a rollback remains possible.
 const HOLD_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
 
 /// Parameters of the scenario.
@@ -49,7 +48,7 @@ const HOLD_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
 pub struct Plan {
     /// Binary of the older version.
     pub from: PathBuf,
-    /// Number of clients that write all the time and do not repeat failed writes.
+    /// Number of clients that write continuously and do not retry failed writes.
     pub writers: usize,
     /// Writes per second of each of these clients.
     pub rate: f64,
@@ -57,7 +56,7 @@ pub struct Plan {
     pub clients: u32,
     /// Duration of the load between two replacements.
     pub between: Duration,
-    /// Factor for the timeouts of answers on slow machines.
+    /// Multiplier for request timeouts on slow machines.
     pub patience: u32,
 }
 
@@ -147,7 +146,7 @@ impl Notes {
 /// Acknowledged changes of [`WATCHED`], with their times.
 type Changes = Mutex<BTreeMap<u64, Instant>>;
 
-/// Clients and listeners that repeat failed requests at the next node.
+/// Clients and listeners that retry failed requests on the next node.
 struct Users {
     stop: Arc<AtomicBool>,
     notes: Arc<Mutex<Notes>>,
@@ -192,7 +191,7 @@ impl Users {
         }
     }
 
-    /// Ends the changes, waits until every listener knows the last one, and adds the results to the report.
+    /// Stops the changes, waits until every listener has received the last one, and adds the results to the report.
     async fn stop(self, report: &mut Report) {
         self.stop.store(true, Ordering::Relaxed);
         if let Err(error) = self.changer.await {
@@ -234,7 +233,7 @@ fn clients(addresses: &[SocketAddr], patience: Duration) -> Vec<Client> {
     addresses.iter().map(client).collect()
 }
 
-/// Repeatedly publishes [`WATCHED`] and reads it back, each at the first node that answers.
+/// Repeatedly publishes [`WATCHED`] and reads it back, each on the first node that responds.
 struct Changer {
     clients: Vec<Client>,
     patience: Duration,
@@ -277,7 +276,7 @@ impl Changer {
         });
     }
 
-    /// Asks the nodes in turn until one answers. Records an error if none did in time.
+    /// Tries each node until one responds. Records an error if none responds in time.
     async fn answered(&mut self, ask: Ask<'_>) -> Option<Option<String>> {
         let (begun, mut last) = (Instant::now(), String::new());
         while begun.elapsed() < self.patience {
@@ -312,7 +311,7 @@ enum Ask<'a> {
     Read,
 }
 
-/// Polls for changes of [`WATCHED`], and continues at the next node if one does not answer.
+/// Polls for changes of [`WATCHED`], and fails over to the next node if one does not respond.
 struct Listener {
     clients: Vec<Client>,
     node: usize,
@@ -347,8 +346,8 @@ impl Listener {
         }
     }
 
-    /// Records that this listener knows a change. The delay counts from the oldest change that it did not know
-    /// before.
+    /// Records that this listener has received a change. The delay is measured from the oldest change that it had not
+    /// yet received.
     fn note(&self, number: u64) {
         let before = self.heard.fetch_max(number, Ordering::Relaxed);
         let oldest = {

@@ -10,11 +10,11 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// All promises were kept while the requested faults happened.
+    /// All guarantees held, and the requested faults occurred.
     Passed,
-    /// A promise was broken.
+    /// A guarantee was violated.
     Violated,
-    /// The run proves nothing: a requested fault did not happen, or too few requests succeeded. Counts as failed.
+    /// The run is inconclusive: a requested fault did not occur, or too few requests succeeded. Counts as a failure.
     Void,
 }
 
@@ -28,7 +28,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// Verdict and figures of a scenario, collected during the run.
+/// The verdict and measurements of a scenario, collected during the run.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
     scenario: String,
@@ -37,7 +37,7 @@ pub struct Report {
     voids: Vec<String>,
 }
 
-/// Maximum number of violations that are printed; further ones are only counted.
+/// Maximum number of violations that are printed; additional ones are only counted.
 const SHOWN_MAX: usize = 20;
 
 impl Report {
@@ -52,12 +52,12 @@ impl Report {
         }
     }
 
-    /// Adds a figure.
+    /// Adds a measurement.
     pub fn figure(&mut self, name: &str, value: impl fmt::Display) {
         self.figures.push((name.to_owned(), value.to_string()));
     }
 
-    /// Value of a figure; empty if there is none with this name.
+    /// Returns the value of a measurement; empty if there is none with this name.
     #[must_use]
     pub fn figure_of(&self, name: &str) -> &str {
         let mut figures = self.figures.iter();
@@ -66,30 +66,30 @@ impl Report {
             .map_or("", |(_, value)| value)
     }
 
-    /// Adds a broken promise.
+    /// Records a violation.
     pub fn violate(&mut self, what: impl Into<String>) {
         self.violations.push(what.into());
     }
 
-    /// Marks the run as void, with the reason.
+    /// Marks the run as inconclusive, with the reason.
     pub fn void(&mut self, why: impl Into<String>) {
         self.voids.push(why.into());
     }
 
-    /// Marks the run as void if the condition is false.
+    /// Marks the run as inconclusive if the condition is false.
     pub fn demand(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
             self.void(otherwise());
         }
     }
 
-    /// The broken promises so far.
+    /// The violations so far.
     #[must_use]
     pub fn violations(&self) -> &[String] {
         &self.violations
     }
 
-    /// The verdict. A broken promise takes precedence over a void run.
+    /// Returns the verdict. A violation takes precedence over an inconclusive run.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         if !self.violations.is_empty() {
@@ -101,7 +101,7 @@ impl Report {
         }
     }
 
-    /// Exit code: 0 passed, 1 violated, 2 void.
+    /// Exit code: 0 passed, 1 violated, 2 void (inconclusive).
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self.verdict() {
@@ -111,7 +111,7 @@ impl Report {
         }
     }
 
-    /// Prints the figures, the findings and finally the verdict.
+    /// Prints the measurements, the findings and finally the verdict.
     pub fn print(&self) -> io::Result<()> {
         let mut out = io::stdout().lock();
         for (name, value) in &self.figures {
@@ -130,7 +130,7 @@ impl Report {
     }
 }
 
-/// Prints a line about the progress to stderr. Errors are ignored, since stderr may be closed.
+/// Prints a progress line to stderr. Errors are ignored, since stderr may be closed.
 pub fn tell(line: impl fmt::Display) {
     let _ = writeln!(io::stderr(), "{line}");
 }

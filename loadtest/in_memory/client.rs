@@ -1,5 +1,5 @@
-//! A client that writes the frames of HTTP/2 (RFC 9113) by itself. A library would take as much memory for a connection as
-//! the node does, and hide what is to be measured.
+//! A client that encodes HTTP/2 frames (RFC 9113) directly. A library would use as much memory per connection as the
+//! node does, and distort the measurement.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Time limit for a call, and for the registration.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-// Types of frames.
+// Frame types.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const RESET: u8 = 3;
@@ -23,7 +23,7 @@ const SETTINGS: u8 = 4;
 const GO_AWAY: u8 = 7;
 const WINDOW_UPDATE: u8 = 8;
 
-// Their flags.
+// Frame flags.
 const END_STREAM: u8 = 1;
 const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
@@ -63,12 +63,12 @@ impl Client {
         Ok(client)
     }
 
-    /// Makes a health check. False if the node does not know this client.
+    /// Sends a health check. Returns false if the node does not know this client.
     pub(crate) async fn is_known(&mut self) -> anyhow::Result<bool> {
         self.call(&HealthCheckRequest::default()).await
     }
 
-    /// Whether the request has succeeded.
+    /// Sends a request, and returns whether it succeeded.
     async fn call(&mut self, request: &impl nacos::Message) -> anyhow::Result<bool> {
         let stream = self.begin("/Request/request", request, END_STREAM).await?;
         let answer = timeout(PATIENCE, self.answer(stream))
@@ -77,12 +77,12 @@ impl Client {
         Ok(answer.read::<Ack<'_>>()?.result_code == SUCCESS)
     }
 
-    /// Opens a stream with one message, and returns its number.
+    /// Opens a stream with one message, and returns the stream ID.
     async fn begin(&mut self, path: &str, message: &impl nacos::Message, flags: u8) -> anyhow::Result<u32> {
         let stream = self.next_stream;
         self.next_stream += 2;
-        // Entries of the static table of HPACK (RFC 7541): POST and http; then path, authority and content type with
-        // their values as they are.
+        // HPACK static table entries (RFC 7541): POST and http; then `:path`, `:authority` and `content-type` with
+        // literal values.
         let mut headers = vec![0x83, 0x86];
         for (name, value) in [(&[4][..], path), (&[1], "node"), (&[15, 16], "application/grpc")] {
             headers.extend([name, &[u8::try_from(value.len())?], value.as_bytes()].concat());

@@ -1,8 +1,8 @@
-//! Memory and CPU time of more gRPC connections than a process may have open files.
+//! Measures memory and CPU time with more gRPC connections than the open file limit allows.
 //!
-//! `cargo run --release --example in_memory -- 10000 200000` starts a node in this process for each number, and connects
-//! that many clients through pipes in memory. Each client checks its health every five seconds, as an SDK does. The
-//! figures include the clients and their pipes, which are small, but not the sockets of the kernel.
+//! `cargo run --release --example in_memory -- 10000 200000` starts an in-process node for each number, and connects
+//! that many clients through in-memory pipes. Each client sends a health check every five seconds, as an SDK does. The
+//! results include the clients and their pipes, which are small, but not kernel sockets.
 
 mod client;
 
@@ -24,15 +24,15 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::client::Client;
 
-/// The allocator of the program `rnacos`.
+/// The same allocator as in the `rnacos` binary.
 #[cfg(all(feature = "jemalloc", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-/// Duration of the measurement. The node looks for silent clients several times in it.
+/// Duration of the measurement. The node scans for unresponsive clients several times during it.
 const MEASURED: Duration = Duration::from_secs(30);
-/// Bytes in transit in either direction of a pipe, at most.
+/// Maximum number of bytes in flight in each direction of a pipe.
 const PIPE_BYTES: usize = 64 << 10;
 
 fn main() -> anyhow::Result<()> {
@@ -42,7 +42,7 @@ fn main() -> anyhow::Result<()> {
         return tokio::runtime::Runtime::new()?.block_on(Box::pin(measure(count)));
     }
     anyhow::ensure!(!counts.is_empty(), "name one or more numbers of connections");
-    // A process uses freed memory again, so each number gets a new one.
+    // A process reuses freed memory, so each client count runs in a new process.
     for count in counts {
         let status = Command::new(std::env::current_exe()?).arg(&count).status()?;
         anyhow::ensure!(status.success(), "the run with {count} connections has failed");

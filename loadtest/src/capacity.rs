@@ -1,7 +1,7 @@
-//! Memory and bytes of one node at the largest sizes: many listeners, subscriptions and instances, a long list, a large
-//! config, and more of everything than the node accepts.
+//! Measures memory usage and bytes sent for one node at maximum scale: many listeners, subscriptions and instances, a
+//! long instance list, a large config, and loads beyond the node's limits.
 //!
-//! Each case needs a node that has served nothing before, because a process uses freed memory again.
+//! Each case needs a freshly started node, because a process reuses freed memory.
 
 mod large;
 mod many;
@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Number of clients that connect or send a request at the same time.
 const AT_ONCE: usize = 16;
 
-/// What is measured.
+/// A capacity test case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Case {
@@ -38,11 +38,11 @@ pub enum Case {
     Subscriptions,
     /// 10,000,000 instances, in services of ten.
     Instances,
-    /// One of 10,000 instances changes before 10,000 subscribers.
+    /// One of 10,000 instances changes in a service with 10,000 subscribers.
     Wide,
-    /// 200 clients read a config of 10 MB at once.
+    /// 200 clients read a 10 MB config concurrently.
     Config,
-    /// Listeners, subscriptions, instances and connections, each until the node refuses them.
+    /// Add listeners, subscriptions, instances and connections until the node rejects each.
     Overflow,
 }
 
@@ -51,13 +51,13 @@ pub enum Case {
 pub struct CapacityPlan {
     /// HTTP address of the node.
     pub address: SocketAddr,
-    /// Its processes.
+    /// Process IDs of the node.
     pub pids: Vec<u32>,
-    /// Part of the full size of a case.
+    /// Fraction of the full size of a case.
     pub scale: f64,
-    /// Listeners or subscriptions of a client, or instances of a service, instead of the number of the case.
+    /// Overrides the case's number of listeners or subscriptions per client, or instances per service.
     pub each: Option<usize>,
-    /// Whether each client watches names of its own.
+    /// Whether each client watches its own distinct names.
     pub own_names: bool,
     /// Size of the metadata of an instance.
     pub metadata_bytes: usize,
@@ -70,11 +70,12 @@ pub struct CapacityPlan {
 pub struct CapacityFigures {
     /// The case.
     pub case: Case,
-    /// Each result with what it is.
+    /// Each result with its label.
     pub figures: Vec<(&'static str, f64)>,
 }
 
-/// Runs a case. Fails if the node refuses something, except in [`Case::Overflow`], or gives a wrong answer.
+/// Runs a case. Fails if the node returns a wrong response, or rejects a request in any case other than
+/// [`Case::Overflow`].
 pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityFigures> {
     wait_until_open(&[plan.address]).await?;
     let (before, begun) = (plan.usage()?, tokio::time::Instant::now());
@@ -97,12 +98,13 @@ pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityFigu
 type Figures = Vec<(&'static str, f64)>;
 
 impl CapacityPlan {
-    /// The part of a full size, at least 1.
+    /// Scales a full size, to a minimum of 1.
     fn scaled(&self, full: usize) -> usize {
         ((full as f64 * self.scale).round() as usize).max(1)
     }
 
-    /// The present memory is without the pages of the program, so that small differences can be measured.
+    /// Returns the resource usage. Current memory excludes the pages of the executable, so that small differences can
+    /// be measured.
     fn usage(&self) -> anyhow::Result<Usage> {
         Ok(Usage {
             rss_bytes: procfs::anonymous_bytes(&self.pids).context("the server has exited")?,
@@ -135,7 +137,7 @@ impl CapacityPlan {
     }
 }
 
-/// Lets each client do some work, a few at a time. `work` also gets the number of the client.
+/// Runs `work` for each client, with limited concurrency. `work` also gets the index of the client.
 async fn with_each(
     clients: &mut [Sdk],
     work: impl AsyncFn(usize, &mut Sdk) -> anyhow::Result<()>,
@@ -151,7 +153,7 @@ async fn ask(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload
         .context("request timed out")??)
 }
 
-/// Listens to configs that do not exist. They cost a listener as much as others.
+/// Listens to configs that do not exist. A listener uses the same memory whether or not its config exists.
 async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow::Result<()> {
     let context = |name: String| ListenContext {
         data_id: name.into(),
@@ -175,7 +177,8 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
     }
 }
 
-/// Sets the instances of a client in a service. `described` is the value of their only metadata, unless it is empty.
+/// Sets the instances of a client in a service. `described` is the value of their only metadata entry; if it is empty,
+/// they have no metadata.
 pub(crate) async fn register(
     client: &mut Sdk,
     service: &str,
@@ -207,7 +210,7 @@ fn mib(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 
-/// The growth of the resident memory, divided by a number of things, in bytes.
+/// Returns the growth of resident memory per item, in bytes.
 fn bytes_each(before: Usage, after: Usage, count: usize) -> f64 {
     (after.rss_bytes as f64 - before.rss_bytes as f64) / count.max(1) as f64
 }

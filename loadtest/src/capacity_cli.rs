@@ -1,4 +1,4 @@
-//! The subcommand `capacity`.
+//! The `capacity` subcommand.
 
 use std::path::PathBuf;
 
@@ -12,13 +12,14 @@ use crate::{lone_node, say, serving};
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArguments {
-    /// Server binary. Each run starts it on a fresh folder.
+    /// Path to the server binary. Each run starts it with an empty data directory.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Its `RNACOS_MEMORY`. `overflow` takes about this much, so it runs only with this option.
+    /// `RNACOS_MEMORY` of the server. The `overflow` case uses about this much memory, so it runs only with this
+    /// option.
     #[arg(long)]
     memory: Option<String>,
-    /// The cases.
+    /// Cases to run.
     #[arg(
         long,
         value_enum,
@@ -26,22 +27,22 @@ pub(super) struct CapacityArguments {
         default_value = "listeners,subscriptions,instances,wide,config"
     )]
     case: Vec<Case>,
-    /// Parts of the full size; each is a run.
+    /// Fractions of the full size; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [0.1, 0.333, 1.0])]
     scale: Vec<f64>,
-    /// Listeners or subscriptions of a client, or instances of a service, instead of the number of the case.
+    /// Override the number of listeners or subscriptions per client, or instances per service.
     #[arg(long)]
     each: Option<usize>,
-    /// Each client watches names that no other watches.
+    /// Give each client its own distinct names to watch.
     #[arg(long)]
     own_names: bool,
-    /// Bytes of metadata of an instance.
+    /// Metadata size per instance, in bytes.
     #[arg(long, default_value_t = 0)]
     metadata: usize,
-    /// Clients do not offer gzip.
+    /// Disable gzip in the clients.
     #[arg(long)]
     plain: bool,
-    /// Print the figures as JSON, one object per run and line.
+    /// Print the results as JSON, one line per run.
     #[arg(long)]
     json: bool,
 }

@@ -1,5 +1,5 @@
-//! Measures what a write costs in a cluster and on a single node: per node, per thread and per message, also with
-//! network delay between the nodes, and with the same share of a processor for each node.
+//! Measures the cost of a write in a cluster and on a single node: per node, per thread and per message. Optionally
+//! adds network delay between the nodes, and gives each node the same CPU quota.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,7 +19,7 @@ use crate::relay::Relay;
 use crate::run::{Check, Plan, Work, run};
 use crate::share::Share;
 
-/// If every node uses less than this part of its share, something else was the limit.
+/// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.
 const BUSY: f64 = 0.9;
 /// Duration of the load before each measurement.
 const WARM_UP: Duration = Duration::from_millis(500);
@@ -27,19 +27,19 @@ const WARM_UP: Duration = Duration::from_millis(500);
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
 pub struct ClusterPlan {
-    /// Server binaries, which take turns.
+    /// Server binaries, which are measured alternately.
     pub servers: Vec<PathBuf>,
     /// Number of nodes of the cluster.
     pub nodes: usize,
-    /// Processors that each node gets, for example 0.4; `None` for no limit.
+    /// CPU quota of each node in cores, for example 0.4; `None` for no limit.
     pub share: Option<f64>,
-    /// Number of turns. In each, first the single node and then the cluster is measured.
+    /// Number of rounds. Each measures the single node first, then the cluster.
     pub rounds: usize,
-    /// Duration of a turn.
+    /// Duration of each measurement.
     pub duration: Duration,
     /// One-way delay between the nodes.
     pub delay: Duration,
-    /// Numbers of clients, each measured on its own. Each node gets the same number of them.
+    /// Client counts, each measured separately. Each node gets the same number of clients.
     pub clients: Vec<usize>,
     /// Kind of request that the clients send.
     pub work: Work,
@@ -50,7 +50,7 @@ pub struct ClusterPlan {
 pub struct NodeCost {
     /// Total CPU time.
     pub cpu_us: f64,
-    /// CPU time by name of thread.
+    /// CPU time by thread name.
     pub threads_us: BTreeMap<String, f64>,
     /// Messages to other nodes, by lane.
     pub messages: BTreeMap<String, f64>,
@@ -60,18 +60,18 @@ pub struct NodeCost {
     pub written_bytes: f64,
 }
 
-/// Result of a turn.
+/// Result of one measurement.
 #[derive(Debug, Clone, Serialize)]
 pub struct Turn {
     /// Writes acknowledged per second.
     pub per_second: f64,
-    /// Median latency, ms.
+    /// Median latency, in milliseconds.
     pub p50_ms: f64,
     /// Cost per node, the leader first.
     pub nodes: Vec<NodeCost>,
-    /// Part of its processor share that the busiest node used; 0 without shares.
+    /// Fraction of its CPU quota that the busiest node used; 0 without quotas.
     pub busiest: f64,
-    /// Number of wrong and missing answers.
+    /// Number of wrong and missing responses.
     pub errors: u64,
 }
 
@@ -93,13 +93,13 @@ impl Turn {
 pub struct Compared {
     /// Server binary.
     pub server: PathBuf,
-    /// Number of clients of each.
+    /// Number of clients in both setups.
     pub clients: usize,
-    /// One-way delay between nodes, ms.
+    /// One-way delay between nodes, in milliseconds.
     pub delay_ms: f64,
-    /// Turns of the single node.
+    /// Measurements of the single node.
     pub one: Vec<Turn>,
-    /// Turns of the cluster.
+    /// Measurements of the cluster.
     pub cluster: Vec<Turn>,
 }
 
@@ -108,7 +108,7 @@ struct Servers {
     addresses: Vec<String>,
     children: Vec<Child>,
     _relays: Vec<Relay>,
-    /// Must be declared after `children`: a group can be removed when its processes have ended.
+    /// Must be declared after `children`: a cgroup can be removed only after its processes have exited.
     shares: Vec<Share>,
 }
 
@@ -223,8 +223,8 @@ impl Servers {
         let (after, lasted) = (self.totals().await?, begun.elapsed());
         let count = |totals: &Totals, name: &str| metric_sum(&totals.metrics, name).unwrap_or(0.0);
         let leads = |totals: &Totals| totals.metrics.contains("rnacos_raft_role{role=\"leader\"} 1");
-        // The number of log entries stands for that of writes. So writes of the warm-up are included both in the
-        // costs and in their number.
+        // The number of log entries is used as the number of writes, so warm-up writes are included in both the costs
+        // and the count.
         let writes = after
             .iter()
             .zip(&before)
@@ -292,7 +292,7 @@ fn lane_sum(metrics: &str, lane: &str) -> f64 {
         .sum()
 }
 
-/// Measures a single node and a cluster of each server in turn. The results are sorted by number of clients.
+/// Measures each server alternately as a single node and as a cluster. The results are sorted by number of clients.
 pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<Compared>> {
     let mut running = Vec::new();
     for (number, server) in plan.servers.iter().enumerate() {
@@ -331,13 +331,13 @@ fn median(turns: &[Turn], of: impl Fn(&Turn) -> f64) -> f64 {
 }
 
 impl Compared {
-    /// Number of wrong and missing answers in all turns.
+    /// Number of wrong and missing responses in all measurements.
     #[must_use]
     pub fn errors(&self) -> u64 {
         self.one.iter().chain(&self.cluster).map(|turn| turn.errors).sum()
     }
 
-    /// Writes per second as multiples of those of `other`: of the single node, and of the cluster.
+    /// Returns the write throughput relative to `other`, for the single node and for the cluster.
     #[must_use]
     pub fn beside(&self, other: &Compared) -> (f64, f64) {
         let ratio = |own: &[Turn], others: &[Turn]| {

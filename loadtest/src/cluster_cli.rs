@@ -1,4 +1,4 @@
-//! The subcommand `cluster`.
+//! The `cluster` subcommand.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,37 +12,37 @@ use crate::say;
 
 #[derive(Debug, Args)]
 pub(super) struct ClusterArguments {
-    /// Server binary.
+    /// Path to the server binary.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Another one that is measured in turn with it, to compare with.
+    /// Second server binary to compare with, measured alternately.
     #[arg(long)]
     beside: Option<PathBuf>,
-    /// Nodes of the cluster.
+    /// Number of nodes in the cluster.
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Processors that each node gets, for example 0.4, as on machines of equal size. Needs control groups.
+    /// CPU quota of each node in cores, for example 0.4, to simulate machines of equal size. Requires cgroups.
     #[arg(long)]
     share: Option<f64>,
-    /// Clients, the same number at each node; several numbers are several runs.
+    /// Number of clients, distributed evenly over the nodes; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [32])]
     clients: Vec<usize>,
-    /// Milliseconds that a message takes between nodes; several numbers are several runs.
+    /// One-way network delay between nodes, in milliseconds; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [0.0])]
     delay: Vec<f64>,
-    /// What clients do: write, grpc-write, register or grpc-register.
+    /// Workload: write, grpc-write, register or grpc-register.
     #[arg(long, value_enum, default_value_t = Work::Write)]
     work: Work,
-    /// Turns of each.
+    /// Number of measurements per setup.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// Seconds of a turn.
+    /// Duration of each measurement, in seconds.
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
-    /// Show where the CPU goes, by thread and message.
+    /// Show CPU usage by thread and message.
     #[arg(long)]
     profile: bool,
-    /// Print every turn as JSON.
+    /// Print every measurement as JSON.
     #[arg(long)]
     json: bool,
 }

@@ -1,9 +1,9 @@
-//! Many clients return at once, as after the restart of a rack or a network. Each listens to configs that have
-//! changed while it was away. Meanwhile other clients write without a pause.
+//! Simulates a reconnect storm, as after a rack or network restart. Each client listens to configs that changed while
+//! it was disconnected. Meanwhile other clients write continuously.
 //!
-//! The clients come from many loopback addresses and act like SDKs: if they are refused, they try again a second
-//! later. Each must finally learn all changes. The measurement shows how long this takes and how often clients are
-//! refused.
+//! The clients connect from many loopback addresses and behave like SDKs: if they are rejected, they retry a second
+//! later. Each must eventually receive all changes. The measurement shows how long this takes and how often clients are
+//! rejected.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -29,9 +29,9 @@ use crate::sessions::{FILES_BESIDES, allow_files};
 
 /// Time after which a client counts as missing.
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Pause of a client after it was refused.
+/// Delay before a rejected client retries.
 const AGAIN: Duration = Duration::from_secs(1);
-/// Number of connections that are opened at the same time. It is below the backlog of every server.
+/// Number of connections that are opened concurrently. It is below the listen backlog of every server.
 const OPENING_MAX: usize = 256;
 /// Number of clients with the same address.
 const PER_ADDRESS: usize = 64;
@@ -41,7 +41,7 @@ const CONFIGS: usize = 1_000;
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
 pub struct ComebackPlan {
-    /// Clients.
+    /// Number of clients.
     pub clients: usize,
     /// Number of configs to which each client listens.
     pub configs: usize,
@@ -49,20 +49,20 @@ pub struct ComebackPlan {
     pub load: Plan,
 }
 
-/// Results. All times count from the moment at which the clients begin to connect.
+/// Results of a reconnect storm. All times are measured from when the clients start to connect.
 #[derive(Debug, Clone, Serialize)]
 pub struct ComebackFigures {
     /// Name of the server.
     pub name: String,
     /// Number of clients.
     pub clients: usize,
-    /// Clients that had not learned all changes after two minutes.
+    /// Number of clients that had not received all changes after two minutes.
     pub missing: u64,
-    /// How often a client was refused or lost its connection.
+    /// How often a client was rejected or lost its connection.
     pub refused: u64,
-    /// Text of the last refusal.
+    /// Message of the last rejection.
     pub refusal: Option<String>,
-    /// Time until a client knew all changes.
+    /// Time until a client had received all changes.
     pub served_us: Latency,
     /// CPU time of the server per client, in µs, including that of the load.
     pub server_cpu_us_per_client: Option<f64>,
@@ -149,7 +149,7 @@ async fn come(plan: &ComebackPlan, grpc: SocketAddr) -> anyhow::Result<ComebackF
     all.wait().await;
     let mut told: Histogram<u64> = histogram();
     let (mut missing, mut refused, mut refusal) = (0, 0, None);
-    // Connections stay open until the last client knows all changes.
+    // Connections stay open until the last client has received all changes.
     let mut connected = Vec::with_capacity(plan.clients);
     while let Some(client) = clients.join_next().await {
         let (served, sdk) = client.context("a client's task")?;
@@ -174,7 +174,7 @@ async fn come(plan: &ComebackPlan, grpc: SocketAddr) -> anyhow::Result<ComebackF
     })
 }
 
-/// Connects and listens until the client knows the changes of all its configs.
+/// Connects and listens until the client has received the changes of all its configs.
 async fn come_back(
     number: usize,
     configs: usize,

@@ -1,8 +1,8 @@
-//! The applications of a company through a working day, against any server with the gRPC protocol of Nacos 2.
+//! Simulates a company's applications over a working day, against any server that speaks the Nacos 2 gRPC protocol.
 //!
 //! Each application has one connection, one instance, 30 subscriptions and 10 listeners. Ten applications form a
-//! service. They arrive, idle, change their instances, and lose a node. Every list that they get is compared with what
-//! was registered (`lists`).
+//! service. The phases are startup, idle, instance changes, and loss of a node. Every list that the applications
+//! receive is compared with the registered instances (`lists`).
 
 mod application;
 mod lists;
@@ -22,9 +22,9 @@ use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
-/// Time limit for all lists to become right.
+/// Time limit for all instance lists to converge.
 const PATIENCE: Duration = Duration::from_secs(300);
-/// Interval at which they are checked meanwhile.
+/// Interval at which convergence is checked.
 const POLL: Duration = Duration::from_millis(10);
 
 /// Parameters of a run.
@@ -32,17 +32,17 @@ const POLL: Duration = Duration::from_millis(10);
 pub struct CompanyPlan {
     /// Name of the server.
     pub name: String,
-    /// HTTP addresses of its nodes.
+    /// HTTP addresses of the nodes.
     pub addresses: Vec<String>,
-    /// Its processes, in the order of the nodes if a node is to be lost.
+    /// Process IDs of the server, in node order if a node is to be killed.
     pub pids: Vec<u32>,
     /// Number of applications.
     pub applications: usize,
-    /// Duration of idling, and of the changes.
+    /// Duration of the idle phase, and of the change phase.
     pub phase: Duration,
-    /// Changed instances a second.
+    /// Instance changes per second.
     pub changes_per_second: f64,
-    /// Time for which lists are watched after the loss of a node. Servers keep its instances for a while.
+    /// How long lists are observed after the loss of a node. Servers retain its instances for a while.
     pub after_loss: Duration,
 }
 
@@ -53,7 +53,7 @@ pub struct CompanyFigures {
     pub name: String,
     /// Number of applications.
     pub applications: usize,
-    /// The phases in their order.
+    /// The phases, in order.
     pub phases: Vec<Phase>,
 }
 
@@ -64,26 +64,26 @@ pub struct Phase {
     pub name: &'static str,
     /// Duration in seconds.
     pub seconds: f64,
-    /// Seconds from the last action until every application is connected and every list right; `None` if that did not
-    /// happen in time.
+    /// Seconds from the last action until every application is connected and every list is correct; `None` on timeout.
     pub right_after_s: Option<f64>,
-    /// Lists that were received, in answers and pushes.
+    /// Number of lists received, in responses and pushes.
     pub lists: u64,
     /// Time from a change until a subscriber has it, in µs.
     pub delay_us: Latency,
     /// CPU time of all running nodes, in seconds.
     pub cpu_s: f64,
-    /// Their resident memory at the end, in MiB.
+    /// Resident memory of all running nodes at the end, in MiB.
     pub rss_mib: f64,
-    /// Requests and connections that a running node has refused or not answered.
+    /// Number of requests and connections that a running node rejected or did not respond to.
     pub refusals: u64,
-    /// The first of them.
+    /// Description of the first rejection.
     pub first_refusal: Option<String>,
-    /// Lists that lacked an instance which an earlier list had. No application ever ends, so all are alive.
+    /// Number of lists that were missing an instance contained in an earlier list. No application ever stops, so all
+    /// instances are alive.
     pub short_lists: u64,
 }
 
-/// Runs all phases. `kill` ends the node at a position; without it, or with fewer than three nodes, none is lost.
+/// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, no node is lost.
 pub async fn run(
     plan: &CompanyPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
@@ -94,7 +94,7 @@ pub async fn run(
     let mut phases = Vec::new();
 
     let measure = Measure::begin(&company, &plan.pids)?;
-    // Dropping this ends the applications.
+    // Dropping this stops the applications.
     let mut running = JoinSet::new();
     for number in 0..plan.applications {
         running.spawn(application::live(Arc::clone(&company), number));
@@ -131,11 +131,11 @@ pub async fn run(
     })
 }
 
-/// Waits until every application is connected and has the right lists. Returns how long that took.
+/// Waits until every application is connected and has the correct lists. Returns how long that took.
 async fn until_right(company: &Company) -> Option<Duration> {
     let (begun, mut from) = (Instant::now(), 0);
     while begun.elapsed() < PATIENCE {
-        // Waiting for one application after the other is cheap. At the end, all are checked together.
+        // Waiting for the applications sequentially is cheap. At the end, all are checked together.
         match company.first_wrong(from) {
             None if from == 0 => return Some(begun.elapsed()),
             None => from = 0,
@@ -187,7 +187,7 @@ impl<'a> Measure<'a> {
 }
 
 impl CompanyFigures {
-    /// True if nothing was refused, no list was short, and all lists became right in each phase.
+    /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
     #[must_use]
     pub fn is_well(&self) -> bool {
         let is_well =

@@ -1,9 +1,9 @@
-//! Compares servers that are described in a small file. They are measured in turn, A B A B, and the result contains
-//! ratios.
+//! Compares servers that are described in a small file. They are measured alternately (A B A B), and the result
+//! contains ratios.
 //!
-//! On a machine with much other load only two results are meaningful: the CPU time per operation, and ratios between
-//! measurements that directly followed each other. So each round measures every peer for a short time per kind of
-//! work. The report has the medians, and the range of the ratios of all rounds.
+//! On a busy machine only two results are meaningful: the CPU time per operation, and ratios between consecutive
+//! measurements. Each round therefore measures every peer briefly for each workload. The report has the medians, and
+//! the range of the ratios over all rounds.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -31,13 +31,13 @@ pub struct Comparison {
     /// Duration of the load before each measurement, in seconds.
     #[serde(default = "default_warm_up")]
     pub warm_up_seconds: f64,
-    /// Numbers of connections, each measured on its own.
+    /// Connection counts, each measured separately.
     #[serde(default = "default_connections")]
     pub connections: Vec<usize>,
-    /// Kinds of work, each measured on its own.
+    /// Workloads, each measured separately.
     #[serde(default = "default_work")]
     pub work: Vec<Work>,
-    /// Size of a content in bytes.
+    /// Content size in bytes.
     #[serde(default = "default_size")]
     pub size: usize,
     /// Number of different configs.
@@ -73,7 +73,7 @@ fn default_keys() -> u32 {
 pub struct Report {
     /// All runs in the order in which they took place.
     pub runs: Vec<Figures>,
-    /// One row for each combination of kind of work, number of connections and peer.
+    /// One row for each combination of workload, number of connections and peer.
     pub rows: Vec<Row>,
 }
 
@@ -82,18 +82,18 @@ pub struct Report {
 pub struct Row {
     /// Name of the peer.
     pub name: String,
-    /// Kind of work.
+    /// Workload.
     pub work: &'static str,
     /// Number of connections.
     pub connections: usize,
-    /// Median number of correct answers per second.
+    /// Median number of correct responses per second.
     pub per_second: f64,
     /// Median CPU time of the server per operation, in µs, for all processes of the peer.
     pub cpu_us_per_op: f64,
     /// Ratio of this CPU time to that of the first peer in the same round: lowest, median and highest. Below 1 is
     /// better.
     pub cpu_ratio: [f64; 3],
-    /// Wrong, refused, missing and lost answers in all rounds.
+    /// Number of wrong, rejected, missing and lost responses in all rounds.
     pub errors: u64,
 }
 
@@ -131,7 +131,8 @@ impl Comparison {
         Ok(())
     }
 
-    /// Starts the peers, measures them in turn, and returns the report. `tell` gets a line after each run.
+    /// Starts the peers, measures them alternately, and returns the report. `tell` receives a progress line after each
+    /// run.
     pub async fn run(&self, scratch: &Scratch, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {

@@ -1,15 +1,15 @@
 //! Keys and contents that can be checked without being stored.
 //!
-//! A content is a pure function of seed, key and version. So the generator can compare every answer byte by byte, and
-//! only has to remember versions. The contents are random, so that compression gives a server no advantage.
+//! Each content is a pure function of seed, key and version, so the generator can compare every response byte by byte
+//! while storing only versions. The contents are random, so that compression gives a server no advantage.
 
-/// Number of random bytes beyond the size of a content. Each content is a section of them.
+/// Size of the random pool beyond the content size. Each content is a slice of the pool.
 const POOL_BYTES: usize = 256 << 10;
 
 /// Characters that need no encoding in a form, which saves the generator CPU time.
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// A small random generator (splitmix64). The same seed always gives the same numbers on every machine.
+/// A small PRNG (splitmix64). The same seed yields the same sequence on every machine.
 #[derive(Debug, Clone)]
 pub struct Dice(u64);
 
@@ -56,7 +56,7 @@ fn mix(value: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// Creates and recognises contents of one size.
+/// Generates and verifies contents of one size.
 #[derive(Debug)]
 pub struct Contents {
     seed: u64,

@@ -1,7 +1,7 @@
-//! The CPU time and the latency of a DNS question, beside those of a server that only sends datagrams back.
+//! Measures the CPU time and latency of DNS queries, compared with a UDP echo server.
 //!
-//! Questions are sent in bursts, and their answers are checked after each burst. So the echo and a node get their datagrams
-//! at the same pace, although the answers of a node take longer to check.
+//! Queries are sent in bursts, and the responses are checked after each burst. The echo server and a node therefore
+//! receive datagrams at the same rate, although a node's responses take longer to check.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -21,12 +21,12 @@ use crate::procfs;
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Number of connections that register the instances.
 const CONNECTIONS: usize = 16;
-/// A prime. Steps of this size visit all services, in an order that does not follow the server's memory.
+/// A prime stride that visits all services in an order unrelated to the server's memory layout.
 const STEP: usize = 1_000_003;
-/// Any answer of this test fits.
+/// Receive buffer size, sufficient for any response in this test.
 const ANSWER_BYTES_MAX: usize = 512;
 
-/// Sends each datagram back. Like the server, it runs as one task on the workers of the runtime.
+/// Runs a UDP echo server. Like the DNS server, it runs as one task on the runtime's workers.
 pub async fn echo(port: u16) -> anyhow::Result<()> {
     let socket = tokio::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).await?;
     let task = tokio::spawn(async move {
@@ -39,7 +39,8 @@ pub async fn echo(port: u16) -> anyhow::Result<()> {
     task.await?
 }
 
-/// Registers services with `each` instances at the node with this HTTP address. They stay while the connections are kept.
+/// Registers services with `each` instances on the node with this HTTP address. They stay registered while the returned
+/// connections are open.
 pub async fn fill(address: SocketAddr, services: usize, each: usize) -> anyhow::Result<Vec<Sdk>> {
     let filling = (0..CONNECTIONS).map(async |connection| {
         let mut sdk = Sdk::open(beside(address), silent()).await?;
@@ -55,34 +56,34 @@ fn name(service: usize) -> String {
     format!("service-{service:07}")
 }
 
-/// Asks one server for the addresses of all its services in turn.
+/// Queries one server for the addresses of all its services, round-robin.
 #[derive(Debug)]
 pub struct Asker {
     socket: UdpSocket,
     pid: u32,
-    /// The question for each service.
+    /// The encoded query for each service.
     questions: Vec<Vec<u8>>,
-    /// Instances of each service; `None` for the echo.
+    /// Number of instances per service; `None` for the echo server.
     each: Option<usize>,
-    /// The service that was asked for last.
+    /// The service that was queried last.
     last: usize,
 }
 
-/// What one turn has measured.
+/// Result of one measurement.
 #[derive(Debug)]
 pub struct Turn {
-    /// Number of questions.
+    /// Number of queries.
     pub questions: usize,
     /// CPU time of the server.
     pub cpu: Duration,
-    /// Length of the turn.
+    /// Duration of the measurement.
     pub elapsed: Duration,
-    /// Time from the first question of a burst to its last answer, µs.
+    /// Time from the first query of a burst to its last response, in microseconds.
     pub latency_us: Histogram<u64>,
 }
 
 impl Asker {
-    /// `pid` is the process that listens on this port of loopback.
+    /// Creates a client. `pid` is the process that listens on this loopback port.
     pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<Asker> {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         socket.connect((Ipv4Addr::LOCALHOST, port))?;
@@ -101,7 +102,7 @@ impl Asker {
         Ok(procfs::threads(self.pid)?.into_values().sum())
     }
 
-    /// Asks about `count` questions, `burst` at a time. Fails if an answer is wrong or missing. Blocks.
+    /// Sends about `count` queries, `burst` at a time. Fails if a response is wrong or missing. This call blocks.
     pub fn ask(&mut self, count: usize, burst: usize) -> anyhow::Result<Turn> {
         let mut answers = vec![([0; ANSWER_BYTES_MAX], 0); burst];
         let (mut latency_us, mut asked) = (Histogram::new(3)?, Vec::new());
@@ -150,7 +151,7 @@ impl Asker {
     }
 }
 
-/// A question with EDNS, as resolvers send it.
+/// Encodes a query with EDNS, as resolvers send it.
 fn question(service: usize) -> anyhow::Result<Vec<u8>> {
     let mut message = Message::new(service as u16, MessageType::Query, OpCode::Query);
     let name = Name::from_ascii(format!("{}.{GROUP}.nacos.", name(service)))?;

@@ -1,4 +1,4 @@
-//! The subcommand `dns`.
+//! The `dns` subcommand.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -15,9 +15,9 @@ use tokio::time::sleep;
 
 use crate::{lone_node, say, serving};
 
-/// Time for which the CPU of the idle servers is measured. A registry looks at all its services once within it.
+/// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
 const IDLE: Duration = Duration::from_secs(10);
-/// Time for a server to begin answering.
+/// Maximum time until a server starts to respond.
 const START_WITHIN: Duration = Duration::from_secs(60);
 
 fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
@@ -26,22 +26,23 @@ fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
 
 #[derive(Debug, Args)]
 pub(super) struct DnsArguments {
-    /// Server binary. It is started on a fresh folder for each number of services.
+    /// Path to the server binary. It is started with an empty data directory for each number of services.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Services of a node; several numbers are several nodes.
+    /// Number of services per node; one node per value.
     #[arg(long, value_delimiter = ',', default_values_t = [1_000, 100_000], value_parser = from_1_to(1_000_000))]
     services: Vec<usize>,
-    /// Instances of each service. With more than 7, the server would limit the answers to this one address.
+    /// Number of instances per service. With more than 7, the server would rate-limit responses to this single client
+    /// address.
     #[arg(long, default_value_t = 3, value_parser = from_1_to(7))]
     instances: usize,
-    /// Questions that are sent at once; several numbers are several runs.
+    /// Number of queries per burst; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [1, 32], value_parser = from_1_to(128))]
     burst: Vec<usize>,
-    /// Questions of a turn.
+    /// Number of queries per measurement.
     #[arg(long, default_value_t = 20_000, value_parser = from_1_to(100_000_000))]
     questions: usize,
-    /// The echo and the nodes take this many turns each. The median counts.
+    /// Number of measurements for the echo server and each node. The median is reported.
     #[arg(long, default_value_t = 15, value_parser = from_1_to(1_000))]
     turns: usize,
 }
@@ -57,7 +58,7 @@ pub(super) struct EchoArguments {
 struct Side {
     title: String,
     asker: Asker,
-    /// Share of a processor that it uses without questions.
+    /// Fraction of a CPU that the server uses while idle.
     idle: f64,
     _clients: Vec<Sdk>,
     server: Child,
@@ -148,7 +149,8 @@ async fn until_it_answers(asker: &mut Asker) -> anyhow::Result<()> {
     }
 }
 
-/// The servers take turns, and each is compared with the echo of the same round, so that a busy moment hits both.
+/// Measures the servers alternately, and compares each with the echo server in the same round, so that load spikes
+/// affect both.
 fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow::Result<()> {
     let mut costs_us = vec![Vec::new(); sides.len()];
     let mut latencies_us = vec![Histogram::<u64>::new(3)?; sides.len()];
@@ -177,7 +179,7 @@ fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow
     Ok(())
 }
 
-/// CPU time of a question, without what the server would have used anyway.
+/// Returns the CPU time per query, excluding the server's idle usage.
 fn cpu_us(turn: &Turn, idle: f64) -> f64 {
     (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.questions as f64
 }

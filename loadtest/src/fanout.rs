@@ -1,9 +1,9 @@
-//! Measures notifications of many clients. Something changes repeatedly, and the result is the time until each client
-//! is notified. A `Subject` is a config to which the clients listen (`config`), or a service to which they
-//! subscribe ([`crate::naming::fanout`]).
+//! Measures notification fan-out: the time from each of a series of changes until each client is notified. A `Subject`
+//! is a config to which the clients listen (`config`), or a service to which they subscribe
+//! ([`crate::naming::fanout`]).
 //!
-//! Every client has a connection of its own, like an SDK. The next change follows when all clients are notified of
-//! the last one, or after a timeout.
+//! Every client has its own connection, like an SDK. The next change follows when all clients are notified of the last
+//! one, or after a timeout.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -35,13 +35,13 @@ pub struct FanoutPlan {
     pub addresses: Vec<String>,
     /// Number of clients.
     pub clients: usize,
-    /// Number of measured changes. One more precedes them.
+    /// Number of measured changes. One warm-up change precedes them.
     pub publishes: u32,
     /// Server processes whose CPU time and memory are reported; may be empty.
     pub pids: Vec<u32>,
 }
 
-/// Results. Times count from the moment at which a change is sent.
+/// Results of a fan-out run. Times are measured from when a change is sent.
 #[derive(Debug, Clone, Serialize)]
 pub struct FanoutFigures {
     /// Name of the server.
@@ -71,7 +71,7 @@ pub struct FanoutFigures {
 /// Returns true if the push is about the change with this number.
 pub(crate) type Tells = Arc<dyn Fn(&Payload, u32) -> bool + Send + Sync>;
 
-/// Something that changes, and of which clients are notified.
+/// A config or service whose changes are pushed to clients.
 pub(crate) trait Subject {
     /// Pause before and after each change.
     const PAUSE: Duration;
@@ -82,7 +82,7 @@ pub(crate) trait Subject {
     /// Makes a client listen to changes from now on.
     async fn join(&self, client: &mut Sdk) -> anyhow::Result<()>;
 
-    /// Makes a change, and returns when it is acknowledged. Numbers begin at 1 and rise.
+    /// Applies a change, and returns when it is acknowledged. Change numbers start at 1 and increase.
     async fn change(&mut self, number: u32) -> anyhow::Result<()>;
 }
 
@@ -98,7 +98,7 @@ struct Board {
     all_told: Notify,
 }
 
-/// Last change of which a client was notified, and the time of this in µs since the epoch of the board.
+/// The last change of which a client was notified, and when, in microseconds since the epoch of the shared state.
 #[derive(Default)]
 struct Slot {
     round: AtomicU32,
@@ -227,7 +227,7 @@ impl Collected {
         }
     }
 
-    /// Makes one change, waits until all clients are notified, and pauses.
+    /// Applies one change, waits until all clients are notified, and pauses.
     async fn change<S: Subject>(
         &mut self,
         board: &Board,

@@ -17,7 +17,7 @@ pub fn histogram() -> Histogram<u64> {
         .unwrap_or_else(|_| unreachable!("constant bounds are valid"))
 }
 
-/// Records a latency. Longer ones than the histogram's maximum are recorded with that.
+/// Records a latency, clamped to the histogram's maximum.
 pub fn record(histogram: &mut Histogram<u64>, latency: Duration) {
     let micros = u64::try_from(latency.as_micros()).unwrap_or(LATENCY_MICROS_MAX);
     histogram.saturating_record(micros.max(1));
@@ -53,14 +53,14 @@ impl Latency {
     }
 }
 
-/// Numbers of errors by kind. In a run whose results are used all should be zero.
+/// Error counts by kind. All should be zero in a run whose results are used.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Errors {
-    /// Answers with a status other than 200.
+    /// Responses with a status other than 200.
     pub refused: u64,
-    /// Answers with status 200 and an unexpected body.
+    /// Responses with status 200 and an unexpected body.
     pub wrong: u64,
-    /// Requests without an answer: connection refused or broken, or timeout.
+    /// Requests without a response: connection refused or broken, or timeout.
     pub broken: u64,
     /// Acknowledged writes that a later read did not find at some address.
     pub lost: u64,
@@ -75,7 +75,7 @@ impl Errors {
         self.refused + self.wrong + self.broken + self.lost
     }
 
-    /// Adds the numbers of `other`. The first description stays.
+    /// Adds the counts of `other`, keeping the first description.
     pub fn add(&mut self, other: Self) {
         self.refused += other.refused;
         self.wrong += other.wrong;
@@ -92,43 +92,43 @@ impl Errors {
 pub struct Figures {
     /// Name of the server, or its address if it has none.
     pub name: String,
-    /// Kind of work, as named by [`Work::name`](crate::work::Work::name).
+    /// Workload, as named by [`Work::name`](crate::work::Work::name).
     pub work: &'static str,
     /// Number of connections. Each has one request in flight.
     pub connections: usize,
     /// Requests per second of an open loop; absent for a closed loop.
     pub offered_per_second: Option<f64>,
-    /// Size of a content in bytes.
+    /// Content size in bytes.
     pub content_bytes: usize,
     /// Duration of the measured part, in seconds.
     pub seconds: f64,
-    /// Number of operations with a correct answer.
+    /// Number of operations with a correct response.
     pub operations: u64,
-    /// Numbers of errors.
+    /// Error counts.
     pub errors: Errors,
-    /// Correct answers per second.
+    /// Correct responses per second.
     pub per_second: f64,
-    /// Latency in µs. In an open loop it counts from the moment at which a request was due. So if a connection is
-    /// still waiting for an answer then, the delay counts for every request that it affects.
+    /// Latency in µs. In an open loop it is measured from when a request was due, which avoids coordinated omission: if
+    /// a connection is still waiting for a response, the delay counts for every affected request.
     pub latency_us: Latency,
-    /// Number of processes whose resources were measured.
+    /// IDs of the processes whose resources were measured.
     pub server_pids: Vec<u32>,
-    /// CPU time of these processes per correct answer, in µs.
+    /// CPU time of these processes per correct response, in µs.
     pub server_cpu_us_per_op: Option<f64>,
-    /// CPU time of the load generator per correct answer, in µs.
+    /// CPU time of the load generator per correct response, in µs.
     pub generator_cpu_us_per_op: f64,
     /// Resident memory of these processes at the end, in MiB.
     pub server_rss_mib: Option<f64>,
-    /// Bytes written to disk by these processes per correct answer.
+    /// Bytes written to disk by these processes per correct response.
     pub written_bytes_per_op: Option<f64>,
-    /// Correct answers per disk sync, for all nodes together; absent if the servers do not report their syncs.
+    /// Correct responses per disk sync, for all nodes together; absent if the servers do not report their syncs.
     pub operations_per_sync: Option<f64>,
 }
 
 /// Counters at the beginning and at the end of the measured part.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Spent {
-    /// Resources used by the servers, if their process ids are known.
+    /// Resources used by the servers, if their process IDs are known.
     pub server: Option<Usage>,
     /// Resources used by this process.
     pub generator: Duration,

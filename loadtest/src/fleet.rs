@@ -1,9 +1,9 @@
-//! A fleet of applications that log in at once with one account, as after a restart of all of them, and what others
-//! notice of it.
+//! Measures a login storm and its effect on other clients: a fleet of applications logs in simultaneously with one
+//! account, as after a mass restart.
 //!
-//! Each application does what an SDK does: it logs in over HTTP, connects over gRPC, and reads a config with its token.
-//! Meanwhile somebody else reads at a constant rate. Kinds of accounts take turns, so that other programs on the machine
-//! disturb all of them alike.
+//! Each application behaves like an SDK: it logs in over HTTP, connects over gRPC, and reads a config with its token.
+//! Meanwhile another client reads at a constant rate. Account types are measured alternately, so that background load
+//! affects all of them equally.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -25,20 +25,20 @@ use crate::http::Connection;
 use crate::logins::{login, publish, read_request};
 use crate::sessions::{FILES_BESIDES, allow_files};
 
-/// Timeout of an application, from its login to its config.
+/// Time limit for an application to log in and read its config.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Number of connections of the reader, and reads per second of each.
 const LINES: u32 = 16;
 const READS: f64 = 100.0;
 
-/// Time for which the reader goes on after the last application has its config.
+/// How long the reader continues after the last application has its config.
 const AFTER: Duration = Duration::from_millis(200);
 
-/// Accounts of one kind, such as those of a directory.
+/// Accounts of one type, such as LDAP accounts.
 #[derive(Debug, Clone)]
 pub struct Accounts {
-    /// Name of the kind, for the report.
+    /// Name of the account type, for the report.
     pub kind: String,
     /// Names and passwords. Each is used for one round.
     pub logins: Vec<(String, String)>,
@@ -49,26 +49,26 @@ pub struct Accounts {
 pub struct FleetPlan {
     /// HTTP address of the server.
     pub address: SocketAddr,
-    /// Password of its administrator `nacos`, who reads beside the fleet.
+    /// Password of the administrator `nacos`, whose account the background reader uses.
     pub password: String,
     /// Number of applications.
     pub clients: usize,
-    /// The kinds that take turns.
+    /// The account types, which are measured alternately.
     pub accounts: Vec<Accounts>,
 }
 
-/// Results for one kind of accounts.
+/// Results for one account type.
 #[derive(Debug, Clone, Serialize)]
 pub struct FleetFigures {
-    /// Name of the kind.
+    /// Name of the account type.
     pub kind: String,
-    /// Number of applications that log in at once.
+    /// Number of applications that log in simultaneously.
     pub clients: usize,
-    /// Number of rounds, each with another account.
+    /// Number of rounds, each with a different account.
     pub rounds: usize,
-    /// Time from the first login until the last application has its config: median of the rounds, ms.
+    /// Time from the first login until the last application has its config: median of the rounds, in milliseconds.
     pub all_ms: u64,
-    /// Latency of reads beside the fleet.
+    /// Latency of the background reads.
     pub reads_us: Latency,
 }
 
@@ -89,10 +89,10 @@ impl fmt::Display for FleetFigures {
     }
 }
 
-/// Lets the fleet log in, once with each account.
+/// Runs one login storm with each account.
 ///
 /// # Errors
-/// An application does not get its config, or a read fails.
+/// Fails if an application does not get its config, or a read fails.
 pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
     allow_files(2 * plan.clients as u64 + FILES_BESIDES)?;
     let admin = login(plan.address, "nacos", &plan.password).await?;
@@ -138,7 +138,7 @@ async fn arrive(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<
             started.context("request timed out")?
         });
     }
-    // They stay connected until all are there.
+    // The applications stay connected until all have started.
     let mut open = Vec::with_capacity(plan.clients);
     while let Some(started) = starting.join_next().await {
         open.push(started.context("a task")??);
@@ -161,7 +161,7 @@ async fn start(address: SocketAddr, user: &str, password: &str) -> anyhow::Resul
     Ok(sdk)
 }
 
-/// As [`read`], on a thread of its own: reads would otherwise wait until this process has served its applications.
+/// Runs [`read`] on a dedicated thread, so that reads are not delayed by the applications in this process.
 fn read_aside(
     address: SocketAddr,
     request: Vec<u8>,
@@ -175,7 +175,7 @@ fn read_aside(
     })
 }
 
-/// Reads at a constant rate until the fleet is there. A late answer counts for each read that it delays.
+/// Reads at a constant rate until the fleet has started. A late response counts for each read that it delays.
 async fn read(
     address: SocketAddr,
     request: Vec<u8>,

@@ -1,12 +1,12 @@
-//! A minimal server that serves as a lower bound for the cost of any server. It uses hyper with two threads, returns
-//! prepared answers, and stores writes with shared appends and an fdatasync for each append.
+//! A minimal server that gives a lower bound for the cost of any server. It uses hyper with two threads, returns
+//! precomputed responses, and stores writes with group commit: one fdatasync per batched append.
 //!
-//! What a real server costs *beyond this* is its own overhead. The minimal server stays as it is; it must not be
-//! slowed down to make comparisons look better.
+//! Any cost of a real server *above this baseline* is its own overhead. The minimal server must not be slowed down to
+//! make comparisons look better.
 //!
-//! It answers requests to publish and read configs, and to register, beat and list instances. Every config has the
-//! same content. A publish is answered with `true` once its body is on disk. Registrations and beats are accepted
-//! without being read, and every service has the same ten instances. gRPC is served on the port 1,000 above
+//! It handles config publishes and reads, and instance registrations, heartbeats and list queries. Every config has the
+//! same content. A publish returns `true` once its body is on disk. Registrations and heartbeats are accepted without
+//! being parsed, and every service has the same ten instances. gRPC is served on the HTTP port plus 1,000
 //! (`floor_grpc`).
 
 use std::convert::Infallible;
@@ -33,7 +33,7 @@ use crate::naming::{INSTANCE, list_json};
 use crate::ports::GRPC_OFFSET;
 use crate::run::CONFIGS;
 
-/// Maximum number of bytes in one append. Further writes wait for the next one.
+/// Maximum number of bytes in one append. Additional writes wait for the next one.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum number of writes that wait for the log thread. Beyond it connections wait.
@@ -42,7 +42,7 @@ const QUEUE_MAX: usize = 64 << 10;
 /// Number of instances in every service.
 pub(crate) const INSTANCES: u32 = 10;
 
-/// Answer to beats.
+/// Response to heartbeats.
 const BEAT: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
 
 /// A write that is not on disk yet.
@@ -71,7 +71,7 @@ pub struct FloorPlan {
     pub pushes: bool,
 }
 
-/// Serves on 127.0.0.1 until the process ends.
+/// Serves on 127.0.0.1 until the process exits.
 pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
     let path = directory.join("floor.log");
@@ -112,7 +112,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
     }
 }
 
-/// The log thread: it waits for a write, takes all others that are waiting, appends them, syncs, and answers all of
+/// The log thread. Waits for a write, drains all other queued writes, appends them, syncs, and acknowledges all of
 /// them.
 fn write_log(mut file: File, queue: &mpsc::Receiver<Write>, sync: bool, syncs: &AtomicU64) {
     let mut batch = Vec::with_capacity(BATCH_BYTES_MAX);

@@ -1,8 +1,8 @@
-//! The gRPC part of the minimal server: h2 without a framework, a decoded envelope and prepared answers.
+//! The gRPC part of the minimal server. It uses h2 without a framework, decodes only the envelope, and returns
+//! precomputed responses.
 //!
-//! Like [`floor`](crate::floor) it must stay as it is. It answers server checks, health checks, queries and publishes
-//! of configs, and registrations and queries of services. It accepts the registration of connections. Pushes are the
-//! job of `floor_push`.
+//! Like [`floor`](crate::floor), it is a fixed baseline. It handles server checks, health checks, config queries and
+//! publishes, service registrations and queries, and connection setup. Pushes are implemented in `floor_push`.
 
 use std::sync::{Arc, PoisonError};
 
@@ -29,10 +29,10 @@ use crate::floor::{Floor, INSTANCES};
 use crate::floor_push::{self, Outlet, Services};
 use crate::naming::{GROUP, PORT, REGISTER, ip};
 
-/// The answers, encoded in advance.
+/// The pre-encoded responses.
 pub(crate) struct Answers {
     floor: Arc<Floor>,
-    /// `None` if nothing is pushed.
+    /// `None` if pushes are disabled.
     services: Option<Services>,
     check: Bytes,
     health: Bytes,
@@ -45,7 +45,7 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
-    /// Prepares the answers. Each config has a content of `content_bytes` bytes.
+    /// Encodes the responses. Each config has `content_bytes` bytes of content.
     pub(crate) fn new(floor: Arc<Floor>, content_bytes: usize, pushes: bool) -> Self {
         let check = ServerCheckResponse {
             connection_id: "1_127.0.0.1_1".into(),
@@ -81,7 +81,7 @@ impl Answers {
     }
 }
 
-/// The service in the answer to every query.
+/// The service that is returned for every query.
 fn service() -> ServiceInfo<'static> {
     let instance = |number| Instance {
         instance_id: format!("{}#{PORT}#DEFAULT#{GROUP}@@floor", ip(number)).into(),
@@ -99,7 +99,7 @@ fn service() -> ServiceInfo<'static> {
     }
 }
 
-/// Serves until the process ends.
+/// Serves until the process exits.
 pub(crate) async fn serve(listener: TcpListener, answers: Arc<Answers>) -> anyhow::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;

@@ -1,7 +1,7 @@
 //! The part of the minimal server that keeps services and pushes their lists, as a lower bound for `loadtest company`.
 //!
-//! A list is encoded once for each change, and every subscriber gets the same bytes. Acknowledgements are read and dropped.
-//! Nothing is repeated, merged or removed.
+//! A list is encoded once per change, and every subscriber gets the same bytes. Acknowledgements are read and
+//! discarded. Nothing is retried, coalesced or removed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
@@ -30,13 +30,13 @@ struct Service {
     /// The last registration of each address.
     registrations: BTreeMap<String, Payload>,
     changes: i64,
-    /// The answer to a subscription.
+    /// The response to a subscription.
     answer: Bytes,
     subscribers: Vec<Arc<Outlet>>,
 }
 
 impl Services {
-    /// Stores an instance, and pushes its service. `None` if the request cannot be read.
+    /// Stores an instance, and pushes its service. Returns `None` if the request cannot be decoded.
     pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
         let request: InstanceRequest<'_> = payload.read().ok()?;
         let mut services = locked(&self.0);
@@ -51,7 +51,7 @@ impl Services {
         Some(())
     }
 
-    /// Adds a subscriber, and returns its answer. `None` if the request cannot be read.
+    /// Adds a subscriber, and returns the response. Returns `None` if the request cannot be decoded.
     pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<Outlet>) -> Option<Bytes> {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
         let mut services = locked(&self.0);
@@ -64,13 +64,13 @@ impl Services {
     }
 }
 
-/// The answer to a client that listens to configs.
+/// Returns the response to a config listen request.
 pub(crate) fn listened() -> Bytes {
     nacos::frame(&ConfigChangeBatchListenResponse::ok())
 }
 
 impl Service {
-    /// Renews the answer to subscriptions, and returns the push.
+    /// Re-encodes the subscription response, and returns the push.
     fn encode(&mut self, name: &str) -> Bytes {
         self.changes += 1;
         let requests = self.registrations.values().map(Payload::read);

@@ -1,4 +1,4 @@
-//! The subcommands for clusters that follow another registry.
+//! The subcommands for clusters that sync with another registry.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::say;
 
 #[derive(Debug, Args)]
 pub(crate) struct FollowArguments {
-    /// Server binary of rnacos.
+    /// Path to the rnacos binary.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Binary of r-nacos, which is followed. Without it, another rnacos is.
+    /// Path to the r-nacos binary to sync with. By default, a second rnacos is used.
     #[arg(long, value_name = "BINARY")]
     r_nacos: Option<PathBuf>,
     /// Number of configs.
@@ -29,35 +29,35 @@ pub(crate) struct FollowArguments {
     /// Size of each content, in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
-    /// Number of changes of each kind.
+    /// Number of changes of each type.
     #[arg(long, default_value_t = 10)]
     changes: usize,
-    /// Seconds without changes during which CPU time is measured.
+    /// Duration of the idle period in which CPU time is measured, in seconds.
     #[arg(long, default_value_t = 40.0)]
     rest: f64,
-    /// Print the figures as JSON.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct MovingArguments {
-    /// Server binary of rnacos.
+    /// Path to the rnacos binary.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Binary of r-nacos.
+    /// Path to the r-nacos binary.
     #[arg(long, value_name = "BINARY")]
     r_nacos: PathBuf,
     /// Number of services. Each has two instances.
     #[arg(long, default_value_t = 200)]
     services: u32,
-    /// Seconds in which all instances move.
+    /// Total duration of the migration, in seconds.
     #[arg(long, default_value_t = 180.0)]
     seconds: f64,
-    /// Follow nothing and move nothing: see what r-nacos alone loses when it restarts.
+    /// Disable sync and migration, to show what r-nacos by itself loses when it restarts.
     #[arg(long)]
     alone: bool,
-    /// Print the findings as JSON.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
 }

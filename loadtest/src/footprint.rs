@@ -1,8 +1,8 @@
 //! Measures what a node needs to store many configs: memory, disk space, and the time of a restart.
 //!
 //! Every config is published once, so it has one row in the history. The contents are random, so compression has no
-//! effect. After the last write the node gets some time without requests, since what it uses afterwards is its
-//! permanent cost. Then every config is read.
+//! effect. After the last write the node is left idle for a while, so that the measurement shows its steady-state cost.
+//! Then every config is read.
 
 use std::fs;
 use std::io;
@@ -18,7 +18,7 @@ use crate::procfs;
 use crate::run::{Plan, resolve};
 use crate::stored::{publish_all, read_back};
 
-/// Interval at which memory and disk space are measured during this time.
+/// Interval at which memory and disk usage are sampled while the node is idle.
 const SAMPLE: Duration = Duration::from_secs(1);
 
 /// Results for a filled node.
@@ -26,45 +26,45 @@ const SAMPLE: Duration = Duration::from_secs(1);
 pub struct Footprint {
     /// Number of published configs.
     pub configs: u32,
-    /// Size of a content in bytes.
+    /// Content size in bytes.
     pub content_bytes: usize,
     /// Duration of publishing them, in seconds.
     pub fill_seconds: f64,
     /// CPU time of the server per config, in µs.
     pub server_cpu_us_per_write: f64,
-    /// Time without requests after the last write, in seconds.
+    /// Idle time after the last write, in seconds.
     pub settle_seconds: f64,
-    /// Resident memory after this time.
+    /// Resident memory after the idle time.
     pub rss_mib: f64,
-    /// Highest resident memory until then.
+    /// Peak resident memory until the end of the idle time.
     pub rss_peak_mib: f64,
-    /// Disk space of the data folder after this time.
+    /// Disk usage of the data directory after the idle time.
     pub disk_mib: f64,
-    /// Largest disk space of the data folder since the last write.
+    /// Peak disk usage of the data directory since the last write.
     pub disk_peak_mib: f64,
     /// Configs that were not returned as published.
     pub unreadable: u64,
     /// Measurements of the empty server; known if the harness has started it.
     pub empty: Option<Start>,
-    /// Measurements after a restart with the same folder; known if the harness has started the server.
+    /// Measurements after a restart with the same data directory; known if the harness has started the server.
     pub again: Option<Start>,
 }
 
-/// A start of the server.
+/// Measurements of one server start.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub struct Start {
     /// Time from the start of the process until it returned acknowledged data, in seconds.
     pub seconds: f64,
     /// Resident memory some seconds later.
     pub rss_mib: f64,
-    /// Disk space of the data folder.
+    /// Disk usage of the data directory.
     pub disk_mib: f64,
     /// Configs that were not returned as published.
     pub unreadable: u64,
 }
 
 /// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `folder` are its processes and data
-/// folder. Fails if the node cannot be filled. Configs that it does not return are counted.
+/// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
 pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Result<Footprint> {
     let addresses = resolve(&plan.addresses)?;
     let contents = Contents::new(plan.seed, plan.size);
@@ -97,7 +97,7 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
     })
 }
 
-/// Measures a server that needed `seconds` from its start to the first answer.
+/// Measures a server that took `seconds` from its start to its first response.
 pub async fn measure_start(plan: &Plan, folder: &Path, seconds: f64, filled: bool) -> anyhow::Result<Start> {
     let mut start = Start {
         seconds,
@@ -154,7 +154,7 @@ impl Footprint {
     }
 }
 
-/// Disk space of all files below `folder`, in bytes, without the holes of sparse files.
+/// Disk usage of all files under `folder`, in bytes, excluding the holes of sparse files.
 pub fn disk_bytes(folder: &Path) -> io::Result<u64> {
     let mut sum = 0;
     for entry in fs::read_dir(folder)? {

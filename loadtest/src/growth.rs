@@ -1,8 +1,8 @@
 //! Measures how the costs of writes, list pages and memory grow with the number of configs.
 //!
-//! They should not rise between 100,000 and a million configs. So a node is filled in steps, and after each step it
-//! gets the same requests. The measure is the CPU time of the server, since elapsed time says little on a machine
-//! with other load. Each value is the lowest of several, because other load can only increase them.
+//! The costs should not rise between 100,000 and a million configs. A node is filled in steps, and receives the same
+//! requests after each step. The metric is the CPU time of the server, since wall-clock time is unreliable on a busy
+//! machine. Each value is the minimum of several samples, because background load can only increase them.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -24,39 +24,38 @@ use crate::stored::publish;
 /// Maximum growth of a cost between the first step and the last ones. Smaller changes are noise.
 pub const GROWTH_MAX: f64 = 1.3;
 
-/// The same for requests of a config's history. These read the disk and look into every stored run, and the number of
-/// runs grows.
+/// Maximum growth of the cost of a config history query. These queries read from disk and search every sorted run, and
+/// the number of runs grows.
 pub const HISTORY_GROWTH_MAX: f64 = 2.0;
 
-/// Number of configs that are written again for a measurement.
+/// Number of configs that are overwritten for a measurement.
 const OVERWRITTEN: usize = 10_000;
 
-/// Config that was used to check whether the server answers.
+/// Number of extra configs that the readiness probe has published.
 const PROBE: u32 = 1;
 
 /// Number of entries on a page.
 const PAGE: u32 = 100;
 
-/// A measurement ends when the server has used this much CPU time, twenty ticks of the kernel's clock, or after this
-/// number of requests.
+/// A measurement ends when the server has used this much CPU time (twenty kernel clock ticks), or after this number of
+/// requests.
 const READING: Duration = Duration::from_millis(200);
 const QUESTIONS_MAX: u32 = 10_000;
 
-/// Number of connections that ask, and of their requests between two looks at the CPU time. For a single request, waking
-/// idle cores costs up to four times as much as the answer.
+/// Number of concurrent connections, and of requests per connection between two CPU time samples. For a single request,
+/// waking idle cores costs up to four times as much as the response.
 const AT_ONCE: u32 = 16;
 const IN_SEQUENCE: u32 = 8;
 
-/// Number of measurements of a write, and of a read, of which the lowest counts. The reads take turns, so that a few busy
-/// seconds do not spoil all measurements of one.
+/// Number of samples for a write and for a read; the minimum is used. The reads are interleaved, so that a few busy
+/// seconds do not spoil all samples of one read.
 const WRITINGS: u32 = 3;
 const READINGS: u32 = 3;
 
 /// Path of a config's history on every Nacos-compatible server.
 const HISTORY: &str = "/nacos/v1/cs/history";
 
-/// Maximum time to wait after a step until the server has completed its merges, which belong to none of the
-/// measurements.
+/// Maximum time to wait after a step for the server to finish its compactions, which must not affect the measurements.
 const SETTLE: Duration = Duration::from_secs(30);
 
 /// A server that is filled in steps.
@@ -73,7 +72,7 @@ pub struct Grown {
     filled: u32,
 }
 
-/// Selects configs of the run.
+/// Selects a subset of the configs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Half {
     Overwritten,
@@ -87,7 +86,7 @@ pub struct Step {
     pub name: String,
     /// Number of configs.
     pub configs: u32,
-    /// CPU time to create a config, including merges.
+    /// CPU time to create a config, including compactions.
     pub insert_us: f64,
     /// CPU time to overwrite a config.
     pub update_us: f64,
@@ -95,9 +94,9 @@ pub struct Step {
     pub first_page_us: f64,
     /// CPU time of a page in the middle.
     pub middle_page_us: f64,
-    /// CPU time of a search for a data id in one group.
+    /// CPU time of a search for a Data ID in one group.
     pub exact_us: f64,
-    /// CPU time of a search for a data id in all groups.
+    /// CPU time of a search for a Data ID in all groups.
     pub data_id_us: f64,
     /// CPU time of a request for a config's history.
     pub history_us: f64,
@@ -187,7 +186,7 @@ impl Grown {
         })
     }
 
-    /// Goes on with another process, which has the same configs.
+    /// Switches to another server process that has the same configs.
     pub fn move_to(&mut self, name: String, address: SocketAddr, pid: u32) {
         (self.name, self.address) = (name, address);
         (self.plan.addresses, self.plan.pids) = (vec![address.to_string()], vec![pid]);
@@ -253,7 +252,7 @@ impl Grown {
         Ok(cpu.as_secs_f64() * 1e6 / f64::from(u32::try_from(keys.len())?.max(1)))
     }
 
-    /// CPU time of the server for a page of configs. The answer must report this total number.
+    /// CPU time of the server for a page of configs. The response must report this total count.
     async fn page(&self, name: impl Fn() -> [String; 2], number: u32, total: u32) -> anyhow::Result<f64> {
         let (number, size) = (number.max(1).to_string(), PAGE.to_string());
         let target = || {
@@ -317,7 +316,7 @@ impl Grown {
         Ok(())
     }
 
-    /// Waits until the server uses no CPU time without requests.
+    /// Waits until the server is idle.
     async fn settle(&self) -> anyhow::Result<()> {
         let until = Instant::now() + SETTLE;
         while Instant::now() < until {

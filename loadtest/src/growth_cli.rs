@@ -1,4 +1,4 @@
-//! The subcommand `growth`: starts servers, fills them in turn, and checks whether their costs grow.
+//! The `growth` subcommand: starts servers, fills them alternately, and checks whether their costs grow.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -15,29 +15,29 @@ use crate::{SYNC_METRIC, lone_node, say, serving};
 
 #[derive(Debug, Args)]
 pub(super) struct GrowthArguments {
-    /// Server binary that is judged.
+    /// Path to the server binary to check.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Another one that takes turns with it and is not judged, to compare with.
+    /// Second server binary, measured alternately for comparison only.
     #[arg(long)]
     beside: Option<PathBuf>,
-    /// Number of configs in the end.
+    /// Final number of configs.
     #[arg(long, default_value_t = 1_000_000)]
     configs: u32,
-    /// Configs after which everything is asked again.
+    /// Number of configs to add between measurements.
     #[arg(long, default_value_t = 100_000)]
     step: u32,
-    /// Bytes of a content.
+    /// Content size in bytes.
     #[arg(long, default_value_t = 128)]
     size: usize,
-    /// Cores that the servers are told they have; several numbers are several runs, 0 leaves them what they have.
-    /// Needs a C compiler (`cc`).
+    /// Number of cores reported to the servers, or 0 for the real number; one run per value. Requires a C compiler
+    /// (`cc`).
     #[arg(long, value_delimiter = ',', default_values_t = [0, 16])]
     cores: Vec<u32>,
-    /// Where the servers' folders are made; the system's temporary folder if not given.
+    /// Directory for the servers' data [default: the system's temporary directory].
     #[arg(long)]
     scratch: Option<PathBuf>,
-    /// Print the figures as JSON, one object per step and line.
+    /// Print the results as JSON, one line per step.
     #[arg(long)]
     json: bool,
 }
@@ -47,7 +47,7 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-growth")?;
     let mut preloads = Vec::new();
     for cores in &arguments.cores {
-        // This comes first, so that a missing compiler is reported at once and not after half an hour.
+        // Do this first, so that a missing compiler is reported immediately and not after half an hour.
         preloads.push((*cores, pretended_cores(*cores, scratch.path())?));
     }
     let mut failures = Vec::new();
@@ -114,7 +114,7 @@ async fn fill(
     let address = SocketAddr::from(([127, 0, 0, 1], port));
     let child = serving(&program, &address.to_string()).await?;
     server.move_to(format!("restored, {told}"), address, child.pid());
-    // As of the last steps, the median of three is judged.
+    // As for the last steps, the median of three measurements is used.
     let mut restored = Vec::new();
     for _ in 0..3 {
         let step = server.measure().await?;
@@ -139,7 +139,7 @@ fn node(binary: &Path, port: u16, scratch: &Scratch, preload: Option<&Path>) -> 
     Ok(program)
 }
 
-/// Runs a command of the server's program on a file, with the settings of this node.
+/// Runs a subcommand of the server binary on a file, with the settings of this node.
 fn command(node: &Program, name: &str, file: &Path) -> anyhow::Result<()> {
     let mut command = Command::new(&node.path);
     command.arg(name).arg(file).envs(node.environment.clone());
@@ -182,8 +182,8 @@ async fn start(
     Ok((server, child, scratch))
 }
 
-/// Builds a library that makes a process believe that it may use this number of cores. So limits that a program
-/// divides by the number of cores are as small as on such a machine. Returns `None` for 0.
+/// Builds a preload library that fakes the number of available cores, so that limits derived from the core count match
+/// those on such a machine. Returns `None` for 0.
 fn pretended_cores(cores: u32, folder: &Path) -> anyhow::Result<Option<PathBuf>> {
     if cores == 0 {
         return Ok(None);

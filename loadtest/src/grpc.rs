@@ -1,7 +1,7 @@
 //! A Nacos client over gRPC, based on h2: one HTTP/2 connection, registered like that of an SDK.
 //!
-//! It only does what SDKs do: server check, the bidirectional stream with the registration, unary calls, and answers
-//! to all pushes. The registration contains no abilities, so servers treat it as a client older than 2.3.
+//! It implements only what SDKs do: the server check, the bidirectional stream with the connection setup, unary calls,
+//! and acknowledgements of all pushes. The setup declares no abilities, so servers treat it as a client older than 2.3.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -30,37 +30,38 @@ use tokio::time::{Instant, sleep};
 
 use crate::ports::GRPC_OFFSET;
 
-/// Bytes at the beginning of a push that contain its request id.
+/// Length of the prefix of a push that contains its request ID.
 const SKIMMED_BYTES: u64 = 512;
 
-/// Flow-control window per stream and connection. It is so large that no answer waits for a window update.
+/// Flow-control window per stream and connection. It is large enough that no response waits for a window update.
 const WINDOW_BYTES: u32 = 1 << 20;
 
 /// Maximum time until a connection is registered.
 const REGISTER_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Interval at which a client asks whether it is registered.
+/// Interval at which a client checks whether it is registered.
 const REGISTER_POLL: Duration = Duration::from_millis(5);
 
-/// Handler that is called with every push before it is answered. It must not block.
+/// Handler that is called with every push before it is acknowledged. It must not block.
 pub type OnPush = Arc<dyn Fn(&Payload) + Send + Sync>;
 
-/// Handler that ignores pushes. They are answered all the same.
+/// Returns a handler that ignores pushes. They are still acknowledged.
 #[must_use]
 pub fn silent() -> OnPush {
     Arc::new(|_| {})
 }
 
-/// How a client presents itself, and how it reads.
+/// Client options: how the client identifies itself, and how it handles compression.
 #[derive(Debug, Clone, Copy)]
 pub struct Manner {
     /// Client version in the registration.
     pub version: &'static str,
-    /// Label `module` in the registration. The Java server takes instances only from `naming`.
+    /// The `module` label in the connection setup. The Java server accepts instances only from `naming`.
     pub module: &'static str,
-    /// Whether it offers gzip.
+    /// Whether the client offers gzip.
     pub offers_gzip: bool,
-    /// Whether it acknowledges compressed lists without unpacking them. The handler of pushes is not called then.
+    /// Whether the client acknowledges compressed lists without decompressing them. The push handler is then not
+    /// called.
     pub skims: bool,
 }
 
@@ -73,13 +74,13 @@ impl Manner {
         skims: false,
     };
 
-    /// The same for services.
+    /// A naming client for which servers have no special rules.
     pub const NAMING: Self = Self {
         module: "naming",
         ..Self::PLAIN
     };
 
-    /// The client of the Java SDK for services.
+    /// The naming client of the Java SDK.
     pub const JAVA: Self = Self {
         version: "Nacos-Java-Client:v2.5.1",
         module: "naming",
@@ -88,7 +89,7 @@ impl Manner {
     };
 }
 
-/// What the tasks of a connection tell its owner.
+/// State that the tasks of a connection share with its owner.
 #[derive(Debug, Default)]
 struct Progress {
     /// Set when the stream has ended. Then the server no longer knows the connection.
@@ -107,12 +108,12 @@ impl Progress {
     }
 }
 
-/// Why a call has no usable answer. Whether the request was carried out is unknown.
+/// The reason that a call has no usable response. Whether the request was executed is unknown.
 #[derive(Debug)]
 pub enum CallError {
     /// The connection is closed.
     Broken(String),
-    /// The answer is not gRPC, or has a status other than OK, which Nacos servers never send.
+    /// The response is not gRPC, or has a status other than OK, which Nacos servers never send.
     NotNacos(String),
 }
 
@@ -157,20 +158,20 @@ impl Drop for Sdk {
     }
 }
 
-/// The gRPC address for an HTTP address.
+/// Returns the gRPC address for an HTTP address.
 #[must_use]
 pub fn beside(http: SocketAddr) -> SocketAddr {
     SocketAddr::new(http.ip(), http.port() + GRPC_OFFSET)
 }
 
 impl Sdk {
-    /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so
-    /// the caller must set one for the whole.
+    /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so the
+    /// caller must set an overall timeout.
     pub async fn open(address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
         Self::open_as(Manner::PLAIN, address, on_push).await
     }
 
-    /// Like [`Sdk::open`], in another manner.
+    /// Like [`Sdk::open`], with other client options.
     pub async fn open_as(manner: Manner, address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
         let socket = TcpStream::connect(address).await.map_err(broken)?;
         Self::over(socket, address, manner, on_push).await
@@ -246,26 +247,26 @@ impl Sdk {
         Ok(sdk)
     }
 
-    /// Id of the connection, as assigned by the server.
+    /// Connection ID, as assigned by the server.
     #[must_use]
     pub fn connection_id(&self) -> &str {
         &self.connection_id
     }
 
-    /// True if further calls are possible.
+    /// Returns true if the connection can still be used.
     #[must_use]
     pub fn usable(&self) -> bool {
         !self.progress.has_ended.load(Ordering::Relaxed)
     }
 
-    /// Completes when no further calls are possible. This is cancel safe.
+    /// Completes when the connection can no longer be used. This is cancel safe.
     pub async fn ended(&self) {
         while self.usable() {
             self.progress.ended.notified().await;
         }
     }
 
-    /// Number of lists of instances that were pushed, and the bytes of all pushes as they were sent.
+    /// Returns the number of pushed instance lists, and the wire size of all pushes in bytes.
     #[must_use]
     pub fn pushed(&self) -> (u64, u64) {
         let Progress {
@@ -319,8 +320,8 @@ impl Sdk {
 
     /// Sends an encoded frame as a unary call.
     ///
-    /// This is cancel safe: if the future is dropped, the stream is reset and the connection stays usable. Whether
-    /// the request was carried out is unknown.
+    /// This is cancel safe: if the future is dropped, the stream is reset and the connection stays usable. Whether the
+    /// request was executed is unknown.
     pub async fn call(&mut self, frame: Bytes) -> Result<Payload, CallError> {
         let mut decoder = FrameDecoder::default();
         self.exchange(frame, |chunk| decoder.push(chunk)).await?;
@@ -329,7 +330,7 @@ impl Sdk {
         payload_of(frame, self.manner)
     }
 
-    /// Sends a message as a unary call, and returns the size of the answer as it was sent. The answer is not stored.
+    /// Sends a message as a unary call, and returns the wire size of the response. The response is discarded.
     pub async fn ask_and_count<M: nacos::Message>(&mut self, message: &M) -> Result<usize, CallError> {
         let mut bytes = 0;
         let frame = nacos::request_frame(message, &[], "");
@@ -379,7 +380,7 @@ fn uri(address: SocketAddr, path: &str) -> Uri {
         .unwrap_or_else(|_| unreachable!("an address and a constant path form a valid URI"))
 }
 
-/// The status is in the headers if the answer has no body, otherwise in the trailers.
+/// The status is in the headers if the response has no body, otherwise in the trailers.
 fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
     match headers.get("grpc-status") {
         Some(status) if status != "0" => {
@@ -408,7 +409,7 @@ fn payload_of(frame: Frame, manner: Manner) -> Result<Payload, CallError> {
     Payload::decode(message).map_err(not_nacos)
 }
 
-/// The first bytes of a compressed message.
+/// Decompresses the first bytes of a compressed message.
 fn unpacked(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError> {
     let mut message = Vec::new();
     let read = GzDecoder::new(&*frame.message)
@@ -417,7 +418,7 @@ fn unpacked(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError> {
     read.map(|_| message).map_err(not_nacos)
 }
 
-/// The answer to a compressed list, of which only the beginning is unpacked.
+/// Returns the acknowledgement of a compressed list, decompressing only its prefix.
 fn answer_to_skimmed(frame: &Frame) -> Result<Bytes, CallError> {
     let beginning = unpacked(frame, SKIMMED_BYTES)?;
     let beginning = String::from_utf8_lossy(&beginning);
@@ -432,7 +433,7 @@ fn ok<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> Bytes {
     nacos::frame(&R::ok().answering(id))
 }
 
-/// Parses the answer if it has this type and reports success.
+/// Parses the response if it has this type and reports success.
 pub fn understood<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
     answer: &'a Payload,
 ) -> Result<R, CallError> {
@@ -452,7 +453,7 @@ pub fn understood<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
     answer.read().map_err(|_| refused())
 }
 
-/// Reads and answers pushes until the stream ends.
+/// Reads and acknowledges pushes until the stream ends.
 async fn take_pushes(
     response: ResponseFuture,
     mut out: SendStream<Bytes>,
@@ -489,10 +490,10 @@ async fn take_pushes(
     Ok(())
 }
 
-/// The answer of an SDK to a push; `None` for unknown types and for the acknowledgement of the registration.
+/// Returns an SDK's response to a push; `None` for unknown types and for the acknowledgement of the connection setup.
 fn answer_to(push: &Payload) -> Option<Bytes> {
-    // The id is read without parsing the whole message. With lists of a thousand instances, parsing would be most of
-    // the work of a load generator.
+    // Read the ID without parsing the entire message. With lists of a thousand instances, parsing would be most of the
+    // load generator's work.
     let id = match early_id(push.json()) {
         Some(id) => Some(id.into()),
         None => push.read::<remote::Ack<'_>>().ok()?.request_id,
@@ -506,7 +507,7 @@ fn answer_to(push: &Payload) -> Option<Bytes> {
     }
 }
 
-/// The request id, if the message begins with it, as those of servers do.
+/// Returns the request ID if it is the first field, as it is in messages from servers.
 fn early_id(json: &[u8]) -> Option<&str> {
     let id = json.strip_prefix(b"{\"requestId\":\"")?;
     let end = id.iter().position(|byte| *byte == b'"')?;

@@ -1,4 +1,4 @@
-//! The requests of one connection in a run over gRPC, and the check of their answers.
+//! Sends the requests of one connection in a gRPC run, and checks the responses.
 
 use std::net::SocketAddr;
 
@@ -20,7 +20,7 @@ pub(crate) struct Line {
     sdk: Option<Sdk>,
 }
 
-/// Expected answer.
+/// The expected response.
 pub(crate) struct Expected<'a> {
     pub(crate) contents: &'a Contents,
     pub(crate) key: u32,

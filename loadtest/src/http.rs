@@ -1,8 +1,8 @@
 //! A small HTTP/1.1 client with one connection, one request in flight, and reused buffers.
 //!
-//! It exists for two reasons. A load generator on the same cores as the server must use little CPU time. And a
-//! checker must know for each failure whether the request may have been carried out. The client supports the answers
-//! of Nacos-compatible servers: a body with a length, in chunks, or up to the end of the connection.
+//! It exists for two reasons. A load generator on the same cores as the server must use little CPU time. A checker must
+//! know for each failure whether the request may have been executed. The client supports the responses of
+//! Nacos-compatible servers: a body with a content length, chunked, or terminated by closing the connection.
 
 use std::fmt;
 use std::io;
@@ -11,26 +11,26 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Maximum size of an answer in bytes, including its headers. A larger one fails as [`ExchangeError::Malformed`]. The
-/// answers of the tested servers are much smaller.
+/// Maximum size of a response in bytes, including its headers. A larger one fails as [`ExchangeError::Malformed`]. The
+/// responses of the tested servers are much smaller.
 pub const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// Initial size of a connection's receive buffer. The buffer grows as needed and is reused.
 const INBOUND_BYTES: usize = 8 << 10;
 
-/// Why a request has no answer.
+/// The reason that a request has no response.
 #[derive(Debug)]
 pub enum ExchangeError {
-    /// Nothing was sent, so the request was certainly not carried out.
+    /// Nothing was sent, so the request was definitely not executed.
     Unsent(io::Error),
-    /// At least a part was sent, so the request *may* have been carried out.
+    /// The request was at least partly sent, so it *may* have been executed.
     Unanswered(io::Error),
-    /// The answer is not valid HTTP, or not supported by this client. The request may have been carried out.
+    /// The response is not valid HTTP, or not supported by this client. The request may have been executed.
     Malformed(&'static str),
 }
 
 impl ExchangeError {
-    /// True if the request may have been carried out although there is no answer.
+    /// Returns true if the request may have been executed although there is no response.
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
         !matches!(self, Self::Unsent(_))
@@ -49,7 +49,7 @@ impl fmt::Display for ExchangeError {
 
 impl std::error::Error for ExchangeError {}
 
-/// An answer, borrowed from the connection.
+/// A response, borrowed from the connection.
 #[derive(Debug, Clone, Copy)]
 pub struct Answer<'a> {
     /// Status code.
@@ -61,7 +61,7 @@ pub struct Answer<'a> {
 }
 
 impl Answer<'_> {
-    /// Value of the first header with this name, compared without regard to case; `None` if there is none.
+    /// Returns the value of the first header with this name, compared case-insensitively; `None` if there is none.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         header(self.head, name)
@@ -76,19 +76,19 @@ impl Answer<'_> {
 
 /// A connection with at most one request in flight.
 ///
-/// After an error, or an answer with `Connection: close`, it cannot be used any more ([`Connection::usable`] is
-/// false), and a new one is needed.
+/// After an error, or a response with `Connection: close`, the connection cannot be reused ([`Connection::usable`] is
+/// false).
 #[derive(Debug)]
 pub struct Connection {
     stream: TcpStream,
-    /// Bytes of the present answer. The next request clears the buffer but keeps its memory.
+    /// Bytes of the current response. The next request clears the buffer but keeps its capacity.
     inbound: Vec<u8>,
-    /// Joined chunks of the last chunked answer.
+    /// Joined chunks of the last chunked response.
     joined: Vec<u8>,
     usable: bool,
 }
 
-/// Positions of the parts of an answer in the buffer.
+/// Offsets of the parts of a response in the buffer.
 struct Frame {
     status: u16,
     head_end: usize,
@@ -121,7 +121,7 @@ impl Connection {
         self.usable
     }
 
-    /// Sends a complete request and reads the complete answer.
+    /// Sends a complete request and reads the complete response.
     ///
     /// This is not cancel safe: if the future is dropped, as by a timeout, the connection is no longer
     /// [`usable`](Self::usable), and the outcome of the request is unknown.
@@ -351,7 +351,7 @@ pub fn encode(pairs: &[(&str, &str)]) -> String {
 mod tests {
     use super::*;
 
-    /// Answers every connection with the given bytes in pieces of `piece` bytes, then closes it.
+    /// Responds to every connection with the given bytes in pieces of `piece` bytes, then closes it.
     async fn server(answer: &'static [u8], piece: usize) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
             .await

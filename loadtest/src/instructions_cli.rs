@@ -1,8 +1,8 @@
-//! The subcommand `instructions`: counts the instructions that a server executes for a publish.
+//! The `instructions` subcommand: counts the instructions that a server executes for a publish.
 //!
-//! Unlike CPU time, this number hardly depends on the machine and its other load. It leaves out the kernel. Each server
-//! runs twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference of the
-//! two counts has no start and no stop in it, but the storing and merging of the rows.
+//! Unlike CPU time, this number hardly depends on the machine and its load. It excludes the kernel. Each server runs
+//! twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference between the
+//! two counts excludes startup and shutdown, but includes flushing and compacting the rows.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -17,30 +17,30 @@ use loadtest::{ports, stored};
 
 use crate::{SYNC_METRIC, lone_node, say, serving};
 
-/// File in which valgrind leaves its counts.
+/// File to which valgrind writes its counts.
 const COUNTS: &str = "counts";
 
-/// Time for a stop, which waits for a running merge.
+/// Shutdown timeout. Shutdown waits for a running compaction.
 const STOP_PATIENCE: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Args)]
 pub(super) struct InstructionsArguments {
-    /// Server binaries. The others are compared with the first one.
+    /// Server binaries. The first is the baseline for the others.
     #[arg(required = true)]
     servers: Vec<PathBuf>,
     /// Number of configs.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
     configs: u32,
-    /// How often each config is overwritten.
+    /// Number of times each config is overwritten.
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Bytes of a content.
+    /// Content size in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
-    /// Fail if a server needs more than so many percent of the instructions of the first one.
+    /// Fail if a server's instruction count exceeds this percentage of the baseline.
     #[arg(long)]
     percent_max: Option<u64>,
-    /// Where the servers' folders are made; the system's temporary folder if not given.
+    /// Directory for the servers' data [default: the system's temporary directory].
     #[arg(long)]
     scratch: Option<PathBuf>,
 }
@@ -68,7 +68,7 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// All instructions of a server that creates the configs, overwrites each so many times, and stops.
+/// Counts the instructions of a server that creates the configs, overwrites each `rounds` times, and stops.
 async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) -> anyhow::Result<u64> {
     let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let address = SocketAddr::from(([127, 0, 0, 1], ports::pairs(1)?[0]));
@@ -110,8 +110,8 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
 
 /// valgrind runs one thread at a time. With its fair scheduler, no thread has to wait for long.
 ///
-/// strace lets `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise learn the address of the
-/// vDSO from it, and crash, because valgrind has unmapped that. strace stops the server at no other call.
+/// strace makes `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise get the address of the
+/// vDSO from it and crash, because valgrind has unmapped the vDSO. strace intercepts no other call.
 fn under_valgrind(mut node: Program) -> Program {
     let words = format!(
         "-DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \

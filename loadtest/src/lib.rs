@@ -1,30 +1,30 @@
-//! Load tests for any Nacos-compatible server, and common parts of all harnesses that test servers from outside.
+//! Load tests for any Nacos-compatible server, and shared components of all black-box test harnesses.
 //!
 //! This crate uses no code of the server, only the wire types of `proto`. It starts a server with environment
 //! variables, sends requests over HTTP/1.1 and gRPC, and measures the process through `/proc`. `jepsen` uses the same
 //! parts.
 //!
 //! - [`http`]: a client with one request in flight per connection and reused buffers. For every failure it reports
-//!   whether the request may have been carried out;
+//!   whether the request may have been executed;
 //! - [`grpc`]: a client that registers like an SDK, based on h2;
-//! - [`process`]: child processes that always end with their parent;
+//! - [`process`]: child processes that always exit with their parent;
 //! - [`ports`]: free pairs of HTTP and gRPC ports; [`procfs`]: CPU time, memory and written bytes of a process;
 //! - [`content`]: keys and contents that can be checked without being stored;
 //! - [`stored`]: publishes a given list of configs;
 //! - [`metrics`]: metrics of a server;
 //! - [`fanout`]: time until listeners are notified; [`sessions`]: many idle connections;
-//! - [`tools`]: many clients that ask for MCP servers again and again;
-//! - [`logins`]: costs of checking a token; [`fleet`]: many applications that log in at once;
-//! - [`capacity`]: memory and bytes at the largest sizes; [`company`]: many applications through a working day;
-//! - [`comeback`]: thousands of clients that return at once, under load;
-//! - [`follow`]: the costs of following another registry, and what subscribers see while applications move;
-//! - [`dns`]: the cost of a DNS question beside that of a UDP echo;
+//! - [`tools`]: many clients that poll for MCP servers;
+//! - [`logins`]: the cost of token validation; [`fleet`]: many applications that log in simultaneously;
+//! - [`capacity`]: memory and bytes sent at maximum scale; [`company`]: many applications over a working day;
+//! - [`comeback`]: thousands of clients that reconnect simultaneously, under load;
+//! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
+//! - [`dns`]: the cost of a DNS query compared with a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
 //! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
 //! - [`floor`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
-//!   [`compare`]: servers measured in turn; [`cluster`]: cost of a write per node, also with network delay ([`relay`]);
-//!   [`growth`]: costs as the number of configs grows.
+//!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
+//!   ([`relay`]); [`growth`]: costs as the number of configs grows.
 
 pub mod capacity;
 pub mod cluster;

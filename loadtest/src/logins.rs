@@ -1,7 +1,7 @@
-//! Measures what checking a token costs, and how much an attacker who tries passwords slows down other requests.
+//! Measures the cost of token validation, and how much a password-guessing attack slows down other requests.
 //!
-//! Two servers run the same binary. One requires logins, the other does not. They get the same requests with tokens
-//! in turn. The cost of the check is the difference of their CPU times per request.
+//! Two servers run the same binary, one with authentication enforced and one without. They alternately receive the same
+//! requests with tokens. The cost of validation is the difference between their CPU times per request.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::http::{Connection, encode, write_form};
 use crate::procfs;
 use crate::run::CONFIGS;
 
-/// Path of logins on every Nacos-compatible server.
+/// Login path on every Nacos-compatible server.
 const LOGIN: &str = "/nacos/v1/auth/login";
 
 /// Number of connections that read at the same time.
@@ -29,14 +29,14 @@ const CONNECTIONS: usize = 32;
 /// bcrypt.
 const USERS: usize = 100;
 
-/// Number of turns per server. The results are medians.
+/// Number of rounds per server. The results are medians.
 const ROUNDS: usize = 7;
 
-/// Reads per second while wrong logins are sent.
+/// Reads per second during the flood of failed logins.
 const READS: f64 = 2_000.0;
 const WRONG_LOGINS: f64 = 200.0;
 
-/// Duration of this.
+/// Duration of the flood of failed logins.
 const FLOOD: Duration = Duration::from_secs(10);
 
 /// A running server.
@@ -44,20 +44,20 @@ const FLOOD: Duration = Duration::from_secs(10);
 pub struct Subject {
     /// `host:port` of its HTTP port.
     pub address: SocketAddr,
-    /// Process id.
+    /// Process ID.
     pub pid: u32,
 }
 
 /// The two servers and the parameters of the measurement.
 #[derive(Debug, Clone)]
 pub struct LoginsPlan {
-    /// Requires logins. Its administrator is `nacos`.
+    /// The server that enforces authentication. Its administrator is `nacos`.
     pub guarded: Subject,
-    /// Does not require logins.
+    /// The server without authentication.
     pub open: Subject,
     /// Password of the administrator.
     pub password: String,
-    /// Number of API tokens, which are used in turn.
+    /// Number of API tokens, which are used round-robin.
     pub tokens: usize,
     /// Number of requests for each kind of token.
     pub checks: usize,
@@ -68,22 +68,22 @@ pub struct LoginsPlan {
 pub struct Cost {
     /// Kind of token.
     pub kind: &'static str,
-    /// Number of tokens that were used in turn.
+    /// Number of tokens that were used round-robin.
     pub tokens: usize,
-    /// CPU time per read of the server that does not check tokens, µs.
+    /// CPU time per read on the server that does not validate tokens, in microseconds.
     pub open_us: f64,
-    /// CPU time per read of the server that checks them, µs.
+    /// CPU time per read on the server that validates tokens, in microseconds.
     pub guarded_us: f64,
-    /// Median of the differences in all rounds, µs.
+    /// Median of the differences in all rounds, in microseconds.
     pub check_us: f64,
 }
 
-/// Latency of reads while many wrong logins are sent.
+/// Read latency during a flood of failed logins.
 #[derive(Debug, Clone, Serialize)]
 pub struct Flooded {
     /// Number of user names that are tried.
     pub names: usize,
-    /// Number of wrong logins that were answered.
+    /// Number of failed logins that got a response.
     pub logins: u64,
     /// Latencies of reads.
     pub reads: Latency,
@@ -94,7 +94,7 @@ pub struct Flooded {
 pub struct LoginsFigures {
     /// Costs by kind of token.
     pub costs: Vec<Cost>,
-    /// Latencies without wrong logins, with one user name, and with many.
+    /// Read latencies with no failed logins, with failed logins for one user name, and for many.
     pub floods: Vec<Flooded>,
 }
 
@@ -118,10 +118,10 @@ impl fmt::Display for LoginsFigures {
     }
 }
 
-/// Waits until the server has its administrator, and then makes logins mandatory.
+/// Waits until the server has its administrator, and then enforces authentication.
 ///
 /// # Errors
-/// The administrator does not exist within a few seconds.
+/// Fails if the administrator does not exist within a few seconds.
 pub async fn require_logins(address: SocketAddr, password: &str) -> anyhow::Result<()> {
     const PATIENCE: Duration = Duration::from_secs(20);
     const NO_TOKEN: &str = "AUTH_DISABLED";
@@ -150,7 +150,7 @@ pub async fn require_logins(address: SocketAddr, password: &str) -> anyhow::Resu
 /// Performs the measurement.
 ///
 /// # Errors
-/// A server gives an unexpected answer.
+/// Fails if a server returns an unexpected response.
 pub async fn logins(plan: &LoginsPlan) -> anyhow::Result<LoginsFigures> {
     let admin = login(plan.guarded.address, "nacos", &plan.password).await?;
     publish(plan.guarded.address, &admin).await?;
@@ -168,7 +168,7 @@ pub async fn logins(plan: &LoginsPlan) -> anyhow::Result<LoginsFigures> {
     Ok(LoginsFigures { costs, floods })
 }
 
-/// Sends a form and returns the body of an answer with status 200.
+/// Posts a form and returns the response body. Fails unless the status is 200.
 async fn post(connection: &mut Connection, target: &str, form: &[(&str, &str)]) -> anyhow::Result<String> {
     let mut request = Vec::new();
     write_form(&mut request, "POST", "loadtest", target, encode(form).as_bytes());
@@ -275,7 +275,7 @@ async fn cost(plan: &LoginsPlan, kind: &'static str, tokens: Vec<String>) -> any
     let (count, tokens) = (tokens.len(), Arc::new(tokens));
     let each = plan.checks / ROUNDS;
     let (mut open, mut guarded, mut differences) = (Vec::new(), Vec::new(), Vec::new());
-    // The first turn is not counted, since both servers fill their caches.
+    // The first round is not counted, since both servers warm up their caches.
     for round in 0..=ROUNDS {
         let without = read_all(&plan.open, &tokens, each).await?;
         let with = read_all(&plan.guarded, &tokens, each).await?;
@@ -304,7 +304,7 @@ pub(crate) fn read_request(token: &str) -> Vec<u8> {
         .into_bytes()
 }
 
-/// Sends this number of reads, with the tokens in turn. Returns the CPU time of the server per read in µs.
+/// Sends this number of reads, using the tokens round-robin. Returns the CPU time of the server per read in µs.
 async fn read_all(subject: &Subject, tokens: &Arc<Vec<String>>, count: usize) -> anyhow::Result<f64> {
     let before = procfs::usage(&[subject.pid])?;
     let mut readers = Vec::new();
@@ -327,7 +327,7 @@ async fn read_all(subject: &Subject, tokens: &Arc<Vec<String>>, count: usize) ->
     Ok(spent.cpu.as_secs_f64() * 1e6 / count as f64)
 }
 
-/// Calls `ask` at a constant rate over several connections, whether or not earlier calls are answered.
+/// Calls `ask` at a constant rate over several connections, whether or not earlier calls have completed.
 async fn steadily<Ask>(
     address: SocketAddr,
     per_second: f64,

@@ -1,4 +1,4 @@
-//! The subcommands `logins`, which starts two servers, one of which requires logins, and `fleet`.
+//! The `logins` and `fleet` subcommands. `logins` starts two servers, one of which enforces authentication.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -16,16 +16,16 @@ const PASSWORD: &str = "correct horse battery";
 
 #[derive(Debug, Args)]
 pub(super) struct LoginsArguments {
-    /// Server binary to start twice on fresh folders.
+    /// Path to the server binary. It is started twice, with empty data directories.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// API tokens that are used in turn.
+    /// Number of API tokens, used round-robin.
     #[arg(long, default_value_t = 10_000)]
     tokens: usize,
-    /// Requests that each kind of token is checked with.
+    /// Number of requests per token type.
     #[arg(long, default_value_t = 1_000_000)]
     checks: usize,
-    /// Print the figures as JSON.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -71,20 +71,21 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
 
 #[derive(Debug, Args)]
 pub(super) struct FleetArguments {
-    /// HTTP address of a node that requires logins, `127.0.0.1:8848`. gRPC is looked for 1,000 ports above.
+    /// HTTP address of a node that enforces authentication, such as `127.0.0.1:8848`. The gRPC port is the HTTP port
+    /// plus 1,000.
     #[arg(long)]
     address: SocketAddr,
-    /// Password of its administrator `nacos`, who reads beside the fleet.
+    /// Password of the administrator `nacos`, used for the background reads.
     #[arg(long)]
     password: String,
-    /// Accounts, as `KIND=FILE`. Each line of the file has a name, a tab, and a password, and is used once. Several kinds
-    /// take turns.
+    /// Accounts, as `KIND=FILE`. Each line of the file has a name, a tab, and a password, and is used once. Several
+    /// kinds are measured alternately.
     #[arg(long, required = true)]
     accounts: Vec<String>,
-    /// Applications that log in at once.
+    /// Number of applications that log in simultaneously.
     #[arg(long, default_value_t = 500)]
     clients: usize,
-    /// Print the figures as JSON, one object for each kind and line.
+    /// Print the results as JSON, one line per account kind.
     #[arg(long)]
     json: bool,
 }

@@ -29,11 +29,11 @@ mod instructions_cli;
 mod logins_cli;
 mod naming_cli;
 
-/// Load against any Nacos-compatible server, every answer checked.
+/// Load generator for any Nacos-compatible server that verifies every response.
 #[derive(Debug, Parser)]
 #[command(version, about)]
 struct Arguments {
-    /// Threads of the generator (or of the floor server).
+    /// Number of worker threads of the generator (or of the floor server).
     #[arg(long, global = true, default_value_t = 2)]
     workers: usize,
     #[command(subcommand)]
@@ -42,69 +42,70 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Publish and read configs, register, beat for and ask for instances, over HTTP and gRPC.
+    /// Publish and read configs, and register, heartbeat and query instances, over HTTP and gRPC.
     #[command(visible_alias = "config")]
     Run(ConfigArguments),
-    /// Let the applications of a company arrive, idle, change their instances and lose a node, and check every list.
+    /// Simulate a company's applications through startup, idle, instance changes and a node loss, and check every list.
     Company(naming_cli::CompanyArguments),
-    /// See what memory and bytes one node needs at the largest sizes, and what it does beyond its limits.
+    /// Measure the memory and traffic of one node at maximum scale, and its behaviour beyond its limits.
     Capacity(capacity_cli::CapacityArguments),
-    /// Let many gRPC clients listen on one config, publish it, and time until each is told.
+    /// Publish a config that many gRPC clients listen to, and measure the time until each is notified.
     Fanout(FanoutArguments),
-    /// Let many gRPC clients subscribe to one service, change an instance, and time until each is told.
+    /// Change an instance of a service that many gRPC clients subscribe to, and measure the time until each is
+    /// notified.
     Push(naming_cli::PushArguments),
-    /// Restart the instances of a service one after the other, and count what its subscribers are told.
+    /// Perform a rolling restart of a service's instances, and count the pushes to its subscribers.
     Storm(naming_cli::StormArguments),
-    /// Register many instances, keep them alive, and see what they take; restart a node of several.
+    /// Register many instances, keep them alive, and measure resource usage; restart one node of a cluster.
     Fill(naming_cli::FillArguments),
-    /// Register on each node of several in turn, and time until the others have it.
+    /// Register on each node of a cluster in turn, and measure the replication delay.
     Spread(naming_cli::SpreadArguments),
-    /// Let thousands of clients come back at once, beside writers, and time until each knows what has changed.
+    /// Reconnect thousands of clients simultaneously under write load, and measure the time until each has caught up.
     Comeback(ComebackArguments),
-    /// Hold idle gRPC connections with heartbeats and churn, and look at the server's memory.
+    /// Hold idle gRPC connections with heartbeats and churn, and report the server's memory usage.
     Idle(IdleArguments),
-    /// Let thousands of clients ask for MCP servers every ten seconds, as SDKs do, and see what it costs.
+    /// Measure the cost of thousands of clients that poll for MCP servers every ten seconds, as SDKs do.
     Tools(ToolsArguments),
-    /// Publish many configs once and see what memory and disk a node takes to hold them.
+    /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
-    /// Fill a node with a million configs and judge whether writes, pages and memory of each cost the same.
+    /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
     Growth(growth_cli::GrowthArguments),
-    /// Count the instructions of a publish with valgrind, and compare servers by them.
+    /// Count the instructions per publish with valgrind, and compare servers.
     Instructions(instructions_cli::InstructionsArguments),
-    /// Follow another registry: time the first copy and later changes, and see what it costs.
+    /// Sync with another registry, and measure the initial sync, propagation delays and resource usage.
     Follow(follow_cli::FollowArguments),
-    /// Move applications from r-nacos to three nodes, with failures, and judge what subscribers see.
+    /// Migrate applications from r-nacos to three nodes, with failures, and check the lists that subscribers receive.
     Moving(follow_cli::MovingArguments),
-    /// See what the check of a token costs, and what readers notice of somebody who tries passwords.
+    /// Measure the cost of token validation, and the effect of password guessing on read latency.
     Logins(logins_cli::LoginsArguments),
-    /// Let a fleet of applications log in at once with one account, and see what others notice.
+    /// Log in a fleet of applications simultaneously with one account, and measure the effect on other clients.
     Fleet(logins_cli::FleetArguments),
-    /// See what a write costs a cluster of three beside one node, by node, thread and message.
+    /// Compare the cost of a write in a three-node cluster and on a single node, by node, thread and message.
     Cluster(cluster_cli::ClusterArguments),
-    /// See what a DNS question costs beside a UDP echo, with few services and with many.
+    /// Compare the cost of a DNS query with a UDP echo, with few and with many services.
     Dns(dns_cli::DnsArguments),
-    /// Send UDP datagrams back, for `dns`.
+    /// Run a UDP echo server, for `dns`.
     #[command(hide = true)]
     Echo(dns_cli::EchoArguments),
-    /// Serve ready-made answers with hyper and a group commit: what a server costs above this is its own doing.
+    /// Run a minimal baseline server with precomputed responses and group commit, as a lower bound for costs.
     Floor(FloorArguments),
-    /// Start peers from a JSON file, let them take turns, print ratios.
+    /// Start the servers described in a JSON file, measure them alternately, and print ratios.
     Compare(CompareArguments),
 }
 
 #[derive(Debug, Args)]
 struct Target {
-    /// HTTP address of a node, `host:port`; several are used in turn. Without one, --server is started.
-    /// gRPC is looked for 1,000 ports above.
+    /// HTTP address of a node, as `host:port`; several are used round-robin. If omitted, --server is started. The gRPC
+    /// port is the HTTP port plus 1,000.
     #[arg(long)]
     address: Vec<String>,
-    /// Server binary to start on a fresh folder, one node with default settings.
+    /// Server binary to start as a single node, with an empty data directory and default settings.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Server processes whose CPU, memory and written bytes are reported.
+    /// IDs of the server processes whose CPU time, memory and written bytes are reported.
     #[arg(long)]
     pid: Vec<u32>,
-    /// Print the figures as JSON, one object per run and line.
+    /// Print the results as JSON, one line per run.
     #[arg(long)]
     json: bool,
 }
@@ -113,10 +114,10 @@ struct Target {
 struct FanoutArguments {
     #[command(flatten)]
     target: Target,
-    /// Listening clients, each a connection of its own; several numbers are several runs.
+    /// Number of listening clients, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1000])]
     clients: Vec<usize>,
-    /// Publishes that are measured.
+    /// Number of measured publishes.
     #[arg(long, default_value_t = 20)]
     publishes: u32,
 }
@@ -125,13 +126,14 @@ struct FanoutArguments {
 struct ComebackArguments {
     #[command(flatten)]
     target: Target,
-    /// Clients, each a connection of its own. They need as many open files, here and in the server.
+    /// Number of clients, each with its own connection. The open file limits of this process and the server must allow
+    /// for them.
     #[arg(long, default_value_t = 16_000, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=19_000))]
     clients: usize,
-    /// Configs that have changed for each.
+    /// Number of changed configs per client.
     #[arg(long, default_value_t = 20)]
     configs: usize,
-    /// Connections that write all the time beside them.
+    /// Number of connections that write continuously in the background.
     #[arg(long, default_value_t = 32)]
     connections: usize,
 }
@@ -140,22 +142,22 @@ struct ComebackArguments {
 struct IdleArguments {
     #[command(flatten)]
     target: Target,
-    /// Connections held.
+    /// Number of connections.
     #[arg(long, default_value_t = 1000)]
     clients: usize,
-    /// Seconds they are held, after all are open.
+    /// Seconds to hold the connections after all are open.
     #[arg(long, default_value_t = 60.0)]
     seconds: f64,
     /// Seconds between two heartbeats of a connection.
     #[arg(long, default_value_t = 5.0)]
     beat: f64,
-    /// Connections closed, and opened anew, per second.
+    /// Number of connections closed and reopened per second.
     #[arg(long, default_value_t = 0.0)]
     churn: f64,
     /// Seconds between two reports.
     #[arg(long, default_value_t = 5.0)]
     report: f64,
-    /// Seed of the choice of the connections that are closed.
+    /// Seed for choosing the connections to close.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
@@ -164,19 +166,19 @@ struct IdleArguments {
 struct ToolsArguments {
     #[command(flatten)]
     target: Target,
-    /// MCP servers.
+    /// Number of MCP servers.
     #[arg(long, default_value_t = 10_000, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     servers: usize,
-    /// Tools of each server.
+    /// Number of tools per server.
     #[arg(long, default_value_t = 10)]
     tools: usize,
-    /// Clients, each a connection of its own.
+    /// Number of clients, each with its own connection.
     #[arg(long, default_value_t = 10_000)]
     clients: usize,
-    /// Seconds between two questions of a client.
+    /// Seconds between two queries of a client.
     #[arg(long, default_value_t = 10.0)]
     interval: f64,
-    /// Seconds that are measured.
+    /// Duration of the measurement, in seconds.
     #[arg(long, default_value_t = 60.0)]
     seconds: f64,
 }
@@ -185,34 +187,34 @@ struct ToolsArguments {
 struct ConfigArguments {
     #[command(flatten)]
     target: Target,
-    /// What to do.
+    /// Workloads to run.
     #[arg(long, value_enum, default_values_t = [Work::Write, Work::Read])]
     work: Vec<Work>,
-    /// Connections, each with one request in flight.
+    /// Number of connections, each with one request in flight.
     #[arg(long, default_value_t = 32)]
     connections: usize,
-    /// Seconds that are measured.
+    /// Duration of the measurement, in seconds.
     #[arg(long, default_value_t = 10.0)]
     seconds: f64,
-    /// Seconds of load before.
+    /// Duration of the warm-up, in seconds.
     #[arg(long, default_value_t = 2.0)]
     warm_up: f64,
-    /// Bytes of a content.
+    /// Content size in bytes.
     #[arg(long, default_value_t = 1024)]
     size: usize,
     /// Number of different configs.
     #[arg(long, default_value_t = 1000)]
     keys: u32,
-    /// Open loop with this many requests per second; closed loop without.
+    /// Run an open loop with this many requests per second [default: closed loop].
     #[arg(long)]
     rate: Option<f64>,
-    /// How closely answers are looked at.
+    /// How thoroughly responses are verified.
     #[arg(long, value_enum, default_value_t = Check::Content)]
     check: Check,
-    /// Seed of contents and keys.
+    /// Seed for contents and keys.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Counter of disk syncs in the servers' /metrics.
+    /// Name of the disk sync counter in the servers' /metrics.
     #[arg(long, default_value = SYNC_METRIC)]
     sync_metric: String,
 }
@@ -222,31 +224,31 @@ const SYNC_METRIC: &str = "rnacos_log_syncs_total";
 
 #[derive(Debug, Args)]
 struct FootprintArguments {
-    /// Address of a running node, `host:port`; with --pid and --dir. Without one, --server is started.
+    /// Address of a running node, as `host:port`. Requires --pid and --dir. If omitted, --server is started.
     #[arg(long, requires_all = ["pid", "dir"])]
     address: Option<String>,
-    /// Process id of that server.
+    /// Process ID of the running node.
     #[arg(long)]
     pid: Option<u32>,
-    /// Data folder of that server.
+    /// Data directory of the running node.
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Server binary to start on a fresh folder, one node with default settings, and to start again.
+    /// Server binary to start and later restart as a single node, with an empty data directory and default settings.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
     /// Number of configs.
     #[arg(long, default_value_t = 100_000)]
     configs: u32,
-    /// Bytes of a content.
+    /// Content size in bytes.
     #[arg(long, default_value_t = 1024)]
     size: usize,
-    /// Seconds between the last write and the look at memory and disk.
+    /// Seconds to wait after the last write before measuring memory and disk usage.
     #[arg(long, default_value_t = 60.0)]
     settle: f64,
-    /// Seed of contents and keys.
+    /// Seed for contents and keys.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Print the figures as JSON.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -256,13 +258,13 @@ struct FloorArguments {
     /// Port on 127.0.0.1.
     #[arg(long)]
     port: u16,
-    /// Folder of its log.
+    /// Directory for the log.
     #[arg(long)]
     dir: PathBuf,
-    /// Bytes of the content every GET is answered with.
+    /// Size of the content that every GET returns, in bytes.
     #[arg(long, default_value_t = 1024)]
     size: usize,
-    /// Leave out the fdatasync.
+    /// Skip the fdatasync.
     #[arg(long)]
     no_sync: bool,
     /// Keep the instances that are registered over gRPC, and push their lists.
@@ -272,21 +274,21 @@ struct FloorArguments {
 
 #[derive(Debug, Args)]
 struct CompareArguments {
-    /// The comparison, in JSON.
+    /// JSON file that describes the comparison.
     file: PathBuf,
-    /// Only these kinds of work, instead of the file's.
+    /// Run only these workloads, instead of those in the file.
     #[arg(long, value_enum)]
     work: Vec<Work>,
-    /// Only these peers, by name.
+    /// Measure only the peers with these names.
     #[arg(long)]
     peer: Vec<String>,
-    /// Rounds, instead of the file's.
+    /// Override the number of rounds in the file.
     #[arg(long)]
     rounds: Option<usize>,
-    /// Where the peers' folders are made; the system's temporary folder if not given.
+    /// Directory for the peers' data [default: the system's temporary directory].
     #[arg(long)]
     scratch: Option<PathBuf>,
-    /// Print the whole report as JSON instead of the table.
+    /// Print the full report as JSON instead of a table.
     #[arg(long)]
     json: bool,
 }
@@ -333,7 +335,7 @@ fn main() -> anyhow::Result<()> {
     })
 }
 
-/// The nodes to be tested. A server that was started for this run ends when this is dropped.
+/// The nodes under test. A server that was started for this run is stopped on drop.
 struct Served {
     addresses: Vec<String>,
     pids: Vec<u32>,
@@ -514,7 +516,7 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts the program and waits until it answers.
+/// Starts the program and waits until it responds.
 async fn serving(program: &Program, address: &str) -> anyhow::Result<Child> {
     let mut child = program.start()?;
     wait_until_it_serves(address, Check::Content, || match child.ended()? {
@@ -532,7 +534,7 @@ async fn serving(program: &Program, address: &str) -> anyhow::Result<Child> {
 /// Time after a start until memory is measured.
 const AFTER_START: Duration = Duration::from_secs(5);
 
-/// Maximum time from SIGTERM to the end of a server.
+/// Maximum time from SIGTERM until a server exits.
 const END_PATIENCE: Duration = Duration::from_secs(30);
 
 async fn take_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
@@ -554,7 +556,7 @@ async fn take_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts the server, fills it, and starts it again with the same folder.
+/// Starts the server, fills it, and restarts it with the same data directory.
 async fn footprint_of_own(arguments: &FootprintArguments, settle: Duration) -> anyhow::Result<Footprint> {
     let scratch = Scratch::new(None, "loadtest-footprint")?;
     let port = ports::pairs(1)?[0];

@@ -1,21 +1,21 @@
-//! The commands in the manual, for tests that parse them.
+//! Extracts the commands from the documentation, for tests that parse them.
 
 use std::path::Path;
 
 /// Pages with commands of `loadtest` and `jepsen`.
 const PAGES: [&str; 2] = ["docs/testing.md", "docs/benchmarks.md"];
 
-/// The arguments of each command of a program, from code blocks and inline code. `unnamed` are the subcommands that a
-/// table shows without the program's name.
+/// Returns the arguments of each documented command of a program, from code blocks and inline code. `unnamed` are the
+/// subcommands that a table shows without the program's name.
 ///
 /// # Panics
-/// A page cannot be read, or there are no commands. Only tests call this.
+/// Panics if a page cannot be read, or if there are no commands. Only tests call this.
 pub fn commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut found = Vec::new();
     for page in PAGES {
         let text = std::fs::read_to_string(root.join(page)).unwrap_or_else(|error| panic!("{page}: {error}"));
-        // Every second part stands between backticks, in code blocks, too.
+        // Every second part is between backticks, including in code blocks.
         let lines = text.split('`').skip(1).step_by(2).flat_map(str::lines);
         for line in lines {
             let command = line.split(" #").next().unwrap_or_default();

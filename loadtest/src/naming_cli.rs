@@ -1,5 +1,5 @@
-//! The subcommands for instances. They use running servers, given by address, or start those of a comparison file and
-//! measure them in turn.
+//! The naming subcommands. They use running servers, given by address, or start those of a comparison file and measure
+//! them alternately.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,22 +20,24 @@ use crate::say;
 
 #[derive(Debug, Args)]
 struct Servers {
-    /// A comparison file whose peers are started and take turns; the floor is left out unless it is named.
+    /// Comparison file whose peers are started and measured alternately. The floor server is skipped unless it is
+    /// named.
     #[arg(long, conflicts_with_all = ["address", "pid"], required_unless_present = "address")]
     peers: Option<PathBuf>,
-    /// Only these of its peers, by name.
+    /// Measure only the peers with these names.
     #[arg(long, requires = "peers")]
     peer: Vec<String>,
-    /// Turns that each takes.
+    /// Number of measurements per server.
     #[arg(long, default_value_t = 1)]
     rounds: usize,
-    /// HTTP address of a running node, `host:port`; several are one cluster. gRPC is looked for 1,000 ports above.
+    /// HTTP address of a running node, as `host:port`; several form one cluster. The gRPC port is the HTTP port plus
+    /// 1,000.
     #[arg(long)]
     address: Vec<String>,
-    /// Its processes, whose CPU and memory are reported.
+    /// IDs of the server processes whose CPU time and memory are reported.
     #[arg(long)]
     pid: Vec<u32>,
-    /// Print the figures as JSON, one object per run and line.
+    /// Print the results as JSON, one line per run.
     #[arg(long)]
     json: bool,
 }
@@ -54,14 +56,14 @@ impl Servers {
         let Some(file) = &self.peers else { return Ok(None) };
         let mut comparison = Comparison::load(file)?;
         comparison.keep(&self.peer)?;
-        // A floor takes part only if it is named, because most keep no instances.
+        // A floor server is included only if it is named, because most of them store no instances.
         if self.peer.is_empty() {
             comparison.peers.retain(|peer| peer.check == Check::Content);
         }
         Ok(Some(comparison))
     }
 
-    /// Starts all servers at the same time, for short turns.
+    /// Starts all servers at the same time, for short alternating measurements.
     async fn all(&self, scratch: &Scratch) -> anyhow::Result<Vec<Tested>> {
         let Some(comparison) = self.comparison()? else {
             return Ok(vec![self.named()]);
@@ -107,21 +109,21 @@ impl Tested {
 pub(crate) struct CompanyArguments {
     #[command(flatten)]
     servers: Servers,
-    /// Applications, each a connection of its own; several numbers are several runs.
+    /// Number of applications, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [1_500, 15_000], value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=1_000_000))]
     applications: Vec<usize>,
-    /// Seconds of idling, and of changes.
+    /// Duration of the idle phase and of the change phase, in seconds.
     #[arg(long, default_value_t = 30)]
     seconds: u64,
-    /// Instances that change each second.
+    /// Number of instance changes per second.
     #[arg(long, default_value_t = 50)]
     changes: u32,
-    /// Seconds for which lists are watched after a node was killed. Only a cluster of --peers loses a node.
+    /// Seconds to observe the lists after a node is killed. A node is killed only in a cluster started from --peers.
     #[arg(long, default_value_t = 60)]
     after_loss: u64,
 }
 
-/// Starts each server anew for each run, since memory is measured.
+/// Starts a fresh server for each run, since memory is measured.
 pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
     let mut are_well = true;
     for _ in 0..arguments.servers.rounds.max(1) {
@@ -168,10 +170,10 @@ async fn company_at(
 pub(crate) struct PushArguments {
     #[command(flatten)]
     servers: Servers,
-    /// Subscribing clients, each a connection of its own; several numbers are several runs.
+    /// Number of subscribers, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1000])]
     clients: Vec<usize>,
-    /// Changes that are measured.
+    /// Number of measured changes.
     #[arg(long, default_value_t = 10)]
     changes: u32,
 }
@@ -204,10 +206,10 @@ pub(crate) async fn push(arguments: PushArguments) -> anyhow::Result<()> {
 pub(crate) struct StormArguments {
     #[command(flatten)]
     servers: Servers,
-    /// Subscribing clients.
+    /// Number of subscribers.
     #[arg(long, default_value_t = 1000)]
     clients: usize,
-    /// Instances that are restarted.
+    /// Number of instances to restart.
     #[arg(long, default_value_t = 1000)]
     instances: u32,
     /// Seconds over which the restarts are spread.
@@ -245,24 +247,24 @@ pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
 pub(crate) struct FillArguments {
     #[command(flatten)]
     servers: Servers,
-    /// Instances in all.
+    /// Total number of instances.
     #[arg(long, default_value_t = 100_000)]
     instances: u32,
-    /// Services they are of.
+    /// Number of services.
     #[arg(long, default_value_t = 10_000)]
     services: u32,
-    /// How they are registered; each on servers of its own.
+    /// Registration protocols; each is measured on fresh servers.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Over::Http, Over::Grpc])]
     over: Vec<Over>,
-    /// gRPC connections that own them.
+    /// Number of gRPC connections that own the instances.
     #[arg(long, default_value_t = 100)]
     connections: usize,
-    /// Seconds the servers are looked at when nothing but beats happens.
+    /// Seconds to observe the servers while only heartbeats are sent.
     #[arg(long, default_value_t = 30.0)]
     rest: f64,
 }
 
-/// Starts the servers one after the other, each with an empty folder, since memory is measured.
+/// Starts the servers sequentially, each with an empty data directory, since memory is measured.
 pub(crate) async fn fill(arguments: FillArguments) -> anyhow::Result<()> {
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
@@ -312,7 +314,7 @@ async fn fill_one(arguments: &FillArguments, over: Over, mut tested: Tested) -> 
 pub(crate) struct SpreadArguments {
     #[command(flatten)]
     servers: Servers,
-    /// Registrations.
+    /// Number of registrations.
     #[arg(long, default_value_t = 300)]
     registrations: u32,
 }

@@ -1,4 +1,4 @@
-//! Servers to be compared: starts them as described in JSON, and checks whether they answer.
+//! Starts the servers of a comparison from their JSON description, and checks that they are ready.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,14 +16,14 @@ use crate::run::{CONFIGS, Check};
 /// Maximum time from a server's start until it returns acknowledged data. Java needs up to a minute.
 const START_PATIENCE: Duration = Duration::from_secs(120);
 
-/// Time after which a server that acknowledges writes but does not return them is given up. r-nacos 0.8.8 is
+/// Time after which a server that acknowledges writes but does not return them counts as failed. r-nacos 0.8.8 is
 /// sometimes in this state after its first start on a busy machine.
 const MUTE_PATIENCE: Duration = Duration::from_secs(15);
 
-/// Number of attempts to start a server, each with empty folders, before it is reported as [`Mute`].
+/// Number of attempts to start a server, each with empty directories, before it is reported as [`Mute`].
 const STARTS_MAX: usize = 4;
 
-/// Timeout of a request that checks whether a server answers.
+/// Timeout of a readiness probe.
 const PROBE_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A server in a comparison: a single node or a cluster.
@@ -34,7 +34,7 @@ pub struct Peer {
     pub name: String,
     /// Its processes, which are started one after the other.
     pub nodes: Vec<Node>,
-    /// How thoroughly its answers are checked. `length` is for the minimal server.
+    /// How thoroughly its responses are checked. `length` is for the minimal server.
     #[serde(default = "default_check")]
     pub check: Check,
     /// Name of the metric with the number of syncs, if it has one.
@@ -45,7 +45,7 @@ pub struct Peer {
 /// A process of a server.
 ///
 /// These placeholders are replaced in its command and environment: `{http}` and `{grpc}` (a free pair of ports),
-/// `{spare}` (another free port), `{dir}` (an empty folder), and `{http.N}` and `{grpc.N}` for the N-th node of the
+/// `{spare}` (another free port), `{dir}` (an empty directory), and `{http.N}` and `{grpc.N}` for the N-th node of the
 /// server.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -61,7 +61,7 @@ fn default_check() -> Check {
     Check::Content
 }
 
-/// A started server. Its processes end when this is dropped.
+/// A started server. Its processes are killed on drop.
 #[derive(Debug)]
 pub struct Running {
     /// Description of the server.
@@ -140,26 +140,26 @@ impl Running {
         Ok(running)
     }
 
-    /// Process ids of the nodes.
+    /// Process IDs of the nodes.
     #[must_use]
     pub fn pids(&self) -> Vec<u32> {
         self.children.iter().map(Child::pid).collect()
     }
 
-    /// Kills the node at this position.
+    /// Kills the node at this index.
     pub fn kill(&mut self, place: usize) -> anyhow::Result<()> {
         self.children[place].kill()?;
         Ok(())
     }
 
-    /// Kills the node at this position and starts it again. Does not wait until it answers.
+    /// Kills and restarts the node at this index. Does not wait until it is ready.
     pub fn kill_and_start(&mut self, place: usize) -> anyhow::Result<()> {
         self.children[place].kill()?;
         self.children[place] = self.programs[place].start()?;
         Ok(())
     }
 
-    /// Returns an error with the node's output if a node has ended.
+    /// Returns an error with the node's output if a node has exited.
     pub fn still_alive(&mut self) -> anyhow::Result<()> {
         for (number, child) in self.children.iter_mut().enumerate() {
             if let Some(status) = child.ended()? {
@@ -222,7 +222,7 @@ pub async fn wait_until_it_serves(
     anyhow::bail!("{address} does not serve acknowledged writes: {last}")
 }
 
-/// Publishes one config and reads it again, since r-nacos may acknowledge writes and not return them.
+/// Publishes one config and reads it back, since r-nacos may acknowledge writes and not return them.
 async fn serves(address: &str, check: Check) -> anyhow::Result<()> {
     let mut connection = Connection::open(address.parse()?).await?;
     let mut request = Vec::new();

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// Difference between the gRPC port and the HTTP port, as in Nacos clients.
 pub const GRPC_OFFSET: u16 = 1000;
 
-/// Thousands in which the HTTP ports lie; the gRPC ports lie in the odd ones between. All are below 32768, where the
-/// kernel's range for outgoing connections begins. So no client connection takes them.
+/// Ranges of the HTTP ports, in thousands; the gRPC ports are in the odd thousands between them. All are below 32768,
+/// where the kernel's ephemeral port range begins, so no client connection takes them.
 const THOUSANDS: [u16; 5] = [20, 22, 24, 26, 28];
 
 /// Number of ports that were tried in this process.
@@ -16,8 +16,8 @@ static TRIED: AtomicUsize = AtomicUsize::new(0);
 
 /// Returns `count` HTTP ports that are free at the moment, together with their gRPC ports.
 ///
-/// A port looks free until its server has started. So each search goes on where the last one has ended, and the first
-/// begins at a position that depends on the process id, which keeps concurrent runs apart. Fails if no port is left.
+/// A port appears free until its server has started. Each search therefore continues where the last one ended, and the
+/// first starts at an offset derived from the process ID, which keeps concurrent runs apart. Fails if no port is left.
 pub fn pairs(count: usize) -> io::Result<Vec<u16>> {
     let total = THOUSANDS.len() * 1000;
     let skip = (std::process::id() as usize).wrapping_mul(37) % total;

@@ -1,8 +1,8 @@
-//! Child processes that end together with the harness.
+//! Child processes that exit together with the harness.
 //!
-//! Servers that were left behind would disturb the next run. Three measures prevent this. [`Child`] kills its process
-//! group when it is dropped, also after a panic. The kernel kills the child if the harness itself is killed
-//! (`PDEATHSIG`). And output goes to a file, since a pipe that nobody reads would block the child.
+//! Leaked servers would disturb the next run, so [`Child`] kills its process group on drop, also after a panic, and the
+//! kernel kills the child if the harness itself is killed (`PDEATHSIG`). Output goes to a file, since an unread pipe
+//! would block the child.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -33,7 +33,7 @@ pub struct Program {
     pub output: PathBuf,
 }
 
-/// A child in its own process group, running or ended. It is killed when this is dropped.
+/// A child in its own process group, running or exited. It is killed on drop.
 #[derive(Debug)]
 pub struct Child {
     inner: std::process::Child,
@@ -97,14 +97,14 @@ fn die_with_parent(command: &mut Command) {
 }
 
 impl Child {
-    /// Process id, which is also the id of the process group.
+    /// Process ID, which is also the process group ID.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.inner.id()
     }
 
-    /// Sends a signal to the whole process group. Does nothing if the child has ended: after that its id may belong
-    /// to another process.
+    /// Sends a signal to the entire process group. Does nothing if the child has exited, since its PID may have been
+    /// reused.
     pub fn signal(&mut self, signal: Signal) -> io::Result<()> {
         if self.inner.try_wait()?.is_some() {
             return Ok(());
@@ -118,24 +118,24 @@ impl Child {
         }
     }
 
-    /// Sends SIGKILL and waits for the end.
+    /// Sends SIGKILL and waits for the child to exit.
     pub fn kill(&mut self) -> io::Result<ExitStatus> {
         self.signal(Signal::KILL)?;
         self.inner.wait()
     }
 
-    /// Sends SIGTERM and waits for at most `patience`. Returns `None` if the child has not ended by then.
+    /// Sends SIGTERM and waits for at most `patience`. Returns `None` if the child has not exited by then.
     pub fn terminate(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
         self.signal(Signal::TERM)?;
         self.wait_for(patience)
     }
 
-    /// Exit status, if the child has ended.
+    /// Returns the exit status if the child has exited.
     pub fn ended(&mut self) -> io::Result<Option<ExitStatus>> {
         self.inner.try_wait()
     }
 
-    /// Waits for the end for at most `patience`. This blocks the thread.
+    /// Waits up to `patience` for the child to exit. This blocks the thread.
     pub fn wait_for(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + patience;
         loop {
@@ -176,7 +176,7 @@ pub fn describe(status: ExitStatus) -> String {
     }
 }
 
-/// A folder in `parent`, or in the system's temporary folder. It is deleted when this is dropped, unless it is kept.
+/// A scratch directory in `parent`, or in the system's temporary directory. It is deleted on drop, unless it is kept.
 #[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
@@ -207,13 +207,13 @@ impl Scratch {
         ))
     }
 
-    /// Path of the folder.
+    /// Path of the directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Keeps the folder, so that a person can examine it.
+    /// Keeps the directory for later inspection.
     pub fn keep(&mut self) {
         self.kept = true;
     }
@@ -261,7 +261,7 @@ mod tests {
             std::thread::yield_now();
         };
         drop(child);
-        // The child stays a zombie until init removes it. Both states mean that it has ended.
+        // The child remains a zombie until init reaps it. Both states mean that it has exited.
         while let Ok(stat) = fs::read_to_string(format!("/proc/{grandchild}/stat")) {
             if stat
                 .rsplit_once(')')

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-/// Totals since the start of the process. Memory is the present value.
+/// Totals since the start of the process. Memory is the current value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Usage {
-    /// CPU time in user and system mode of all threads, including ended ones, in steps of one clock tick (10 ms).
+    /// User and system CPU time of all threads, including exited ones, with a resolution of one clock tick (10 ms).
     pub cpu: Duration,
-    /// Present resident memory.
+    /// Current resident memory.
     pub rss_bytes: u64,
     /// Highest resident memory so far.
     pub rss_peak_bytes: u64,
@@ -21,7 +21,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Difference to an earlier measurement. Memory stays the present value.
+    /// Returns the difference from an earlier measurement. Memory keeps its current value.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         Self {
@@ -32,7 +32,7 @@ impl Usage {
     }
 }
 
-/// Sum over several processes. Fails if one has ended or may not be read.
+/// Sums the usage of several processes. Fails if one has exited or cannot be read.
 pub fn usage(pids: &[u32]) -> io::Result<Usage> {
     let mut sum = Usage::default();
     for pid in pids {
@@ -57,7 +57,8 @@ fn usage_of(pid: u32) -> io::Result<Usage> {
     })
 }
 
-/// Resident memory of several processes without the pages of files, which the kernel maps and drops at any time.
+/// Anonymous resident memory of several processes. It excludes file-backed pages, which the kernel maps and evicts at
+/// any time.
 pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
     let of = |pid: &u32| {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
@@ -72,7 +73,7 @@ pub fn threads(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     let mut found = BTreeMap::<String, Duration>::new();
     for task in fs::read_dir(format!("/proc/{pid}/task"))? {
         let path = task?.path();
-        // A thread may end while it is being read.
+        // A thread may exit while it is being read.
         let (Ok(name), Ok(spent)) = (
             fs::read_to_string(path.join("comm")),
             fs::read_to_string(path.join("schedstat")),

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
-/// Maximum number of pieces in flight per direction of a connection.
+/// Maximum number of chunks in flight per direction of a connection.
 const UNDER_WAY_MAX: usize = 4_096;
 
 /// Maximum number of bytes read at a time.
@@ -37,7 +37,7 @@ impl Relay {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let task = tokio::spawn(async move {
-            // Connections end with the relay.
+            // Connections are closed when the relay is dropped.
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
                 connections.spawn(carry(near, to, delay));

@@ -1,4 +1,4 @@
-//! Closed and open loops with configs and instances.
+//! Closed-loop and open-loop load runs for configs and instances.
 
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub const CONFIGS: &str = "/nacos/v1/cs/configs";
 /// Timeout of a request.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Maximum time by which a follower may be behind when it is checked for acknowledged writes.
+/// Maximum follower lag when acknowledged writes are verified.
 pub(crate) const CATCH_UP: Duration = Duration::from_secs(5);
 
 /// Pause after a broken connection, so that a client does not connect to a stopped server in a busy loop.
@@ -39,21 +39,21 @@ pub struct Plan {
     pub name: String,
     /// `host:port` of each node. The connections are distributed over all nodes.
     pub addresses: Vec<String>,
-    /// Kind of requests.
+    /// The workload.
     pub work: Work,
     /// Number of connections. Each has one request in flight.
     pub connections: usize,
     /// Duration of the measured part.
     pub duration: Duration,
-    /// Duration of the load before it, which is not counted.
+    /// Duration of the warm-up, which is not counted.
     pub warm_up: Duration,
-    /// Size of a content in bytes.
+    /// Content size in bytes.
     pub size: usize,
     /// Number of different configs.
     pub keys: u32,
     /// Requests per second of an open loop, for all connections together; `None` for a closed loop.
     pub rate: Option<f64>,
-    /// How thoroughly answers are checked.
+    /// How thoroughly responses are checked.
     pub check: Check,
     /// Seed of the contents and of the choice of keys.
     pub seed: u64,
@@ -87,8 +87,8 @@ struct Tally {
     line: Option<Line>,
 }
 
-/// Performs the run and returns its results. It only fails if the run is not possible at all. Wrong and missing
-/// answers are counted in [`Figures::errors`].
+/// Performs the run and returns its results. Fails only if the run is not possible at all. Wrong and missing responses
+/// are counted in [`Figures::errors`].
 pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
     let addresses = resolve(&plan.addresses)?;
     let contents = Contents::new(plan.seed, plan.size);
@@ -248,7 +248,7 @@ struct Client {
     shared: Arc<Shared>,
     number: usize,
     connection: Option<Connection>,
-    /// Used instead of `connection` for work over gRPC.
+    /// Used instead of `connection` for gRPC workloads.
     line: Line,
     authority: String,
     address: SocketAddr,
@@ -308,12 +308,12 @@ impl Client {
         self.tally
     }
 
-    /// Waits until the next request is due. Returns the time from which its latency counts.
+    /// Waits until the next request is due. Returns the time from which its latency is measured.
     ///
-    /// In a closed loop a request is due at once. In an open loop requests are due at fixed times. If the connection
-    /// is idle then, it sends at once, and the latency counts from the sending. That excludes the inaccuracy of the
-    /// timer, up to 1 ms. If the connection is still waiting for an answer, it sends later, and the latency counts
-    /// from the time at which the request was due.
+    /// In a closed loop a request is due immediately. In an open loop requests are due at fixed times. If the
+    /// connection is idle at that time, it sends immediately, and the latency is measured from the send, which excludes
+    /// timer inaccuracy of up to 1 ms. If the connection is still waiting for a response, it sends later, and the
+    /// latency is measured from when the request was due.
     async fn next_due(&mut self) -> Option<Instant> {
         let now = Instant::now();
         let Some(rate) = self.shared.plan.rate else {
@@ -454,7 +454,7 @@ impl Client {
     }
 }
 
-/// Why an operation does not count.
+/// The reason that an operation failed.
 pub(crate) enum Problem {
     Refused(String),
     Wrong(String),
@@ -483,7 +483,7 @@ impl Problem {
     }
 }
 
-/// Classifies an answer that is not a success.
+/// Classifies an unsuccessful response.
 pub(crate) fn refused(error: CallError) -> Problem {
     Problem::Refused(error.to_string())
 }
@@ -506,7 +506,7 @@ pub(crate) fn expect(status: u16, body: &[u8], right: bool) -> Result<(), Proble
     }
 }
 
-/// Number of keys that connection `number` writes in turn: its share of all keys, at least one.
+/// Number of keys that connection `number` writes round-robin: its part of all keys, at least one.
 fn ring_length(plan: &Plan, number: usize) -> usize {
     let keys = plan.keys.max(1) as usize;
     let connections = plan.connections.max(1);

@@ -19,13 +19,13 @@ use crate::grpc::{OnPush, Sdk, beside, silent, understood, wait_until_open};
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
-/// Number of connections that are opened at the same time. It is below the backlog of every server.
+/// Number of connections that are opened concurrently. It is below the listen backlog of every server.
 const OPENING_MAX: usize = 64;
 
 /// Timeout to open a connection, and of a heartbeat.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Number of files that this process needs besides its connections.
+/// Number of file descriptors that this process needs in addition to its connections.
 pub(crate) const FILES_BESIDES: u64 = 64;
 
 /// Opens `count` registered connections, distributed over the nodes with these HTTP addresses. Fails if one cannot be
@@ -74,7 +74,7 @@ pub(crate) fn allow_files(wanted: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Parameters of a run with idle connections, which send heartbeats. Some are replaced all the time.
+/// Parameters of a run with idle connections that send heartbeats. Some connections are replaced continuously.
 #[derive(Debug, Clone)]
 pub struct IdlePlan {
     /// Name of the server, for the report.
@@ -108,9 +108,9 @@ pub struct IdleFigures {
     pub clients: usize,
     /// Number of connections that were replaced.
     pub churned: u32,
-    /// Number of heartbeats with a correct answer.
+    /// Number of heartbeats with a correct response.
     pub beats: u64,
-    /// Number of failed heartbeats, and of connections that ended or could not be opened.
+    /// Number of failed heartbeats, and of connections that were closed or could not be opened.
     pub errors: u64,
     /// Latency of heartbeats.
     pub beat_us: Latency,
@@ -179,7 +179,7 @@ pub async fn idle(plan: &IdlePlan, mut tell: impl FnMut(&IdleFigures)) -> anyhow
     }
 }
 
-/// The connections with their heartbeats, each in a task of its own.
+/// The connections with their heartbeats, each in its own task.
 struct Held<'p> {
     plan: &'p IdlePlan,
     tasks: JoinSet<()>,
@@ -244,7 +244,7 @@ impl<'p> Held<'p> {
 
     /// Closes a connection and opens another one in its place.
     async fn replace_one(&mut self, http: &[SocketAddr]) {
-        // Ended tasks are removed, since the set would otherwise grow with every replacement.
+        // Reap finished tasks, since the set would otherwise grow with every replacement.
         while self.tasks.try_join_next().is_some() {}
         let number = self.dice.below(self.clients.len());
         self.clients[number].abort();

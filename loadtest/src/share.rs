@@ -1,5 +1,4 @@
-//! Gives servers a share of a processor each, so that they behave like machines of equal size. This uses control groups
-//! of Linux, version 1 or 2.
+//! Gives each server a CPU quota, so that the servers behave like machines of equal size. Uses Linux cgroups v1 or v2.
 
 use std::ffi::OsString;
 use std::fs;
@@ -10,18 +9,17 @@ use anyhow::{Context as _, bail};
 
 use crate::process::Program;
 
-/// Length of the time slices in which the kernel enforces the limit, in µs. Within the default of 100 ms, a node with a
-/// share of 0.4 would stand still for 60 ms at a time, which no small machine does.
+/// Period over which the kernel enforces the quota, in µs. With the default of 100 ms, a node with a quota of 0.4 would
+/// be throttled for 60 ms at a time, unlike a real small machine.
 const PERIOD_US: u64 = 10_000;
 
-/// Control group with a limit of its processor time. It is removed when this is dropped, which must be after the end of
-/// its processes.
+/// A cgroup with a CPU quota. It is removed on drop, which must happen after its processes have exited.
 #[derive(Debug)]
 pub struct Share {
     folder: PathBuf,
 }
 
-/// Folder in which groups can be created, and how their limit is written.
+/// The directory in which cgroups can be created, and how their limit is written.
 #[derive(Debug, PartialEq, Eq)]
 enum Parent {
     V1(PathBuf),
@@ -29,10 +27,10 @@ enum Parent {
 }
 
 impl Share {
-    /// Creates a group whose processes together get `cores` processors, for example 0.4.
+    /// Creates a cgroup whose processes together get `cores` CPUs, for example 0.4.
     ///
     /// # Errors
-    /// This machine or user has no control groups for processor time. The text says what is missing.
+    /// Fails if CPU cgroups are not available to this machine or user. The message says what is missing.
     pub fn new(cores: f64) -> anyhow::Result<Share> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         anyhow::ensure!(
@@ -76,8 +74,8 @@ impl Share {
         Ok(share)
     }
 
-    /// The program, started within the group. Like in a container, it sees from the beginning how many processors it has,
-    /// and starts as many threads.
+    /// Wraps the program so that it starts inside the cgroup. As in a container, it sees its CPU count from the start,
+    /// and sizes its thread pools accordingly.
     #[must_use]
     pub fn around(&self, program: Program) -> Program {
         let group = self.folder.join("cgroup.procs");
@@ -106,8 +104,8 @@ impl Drop for Share {
     }
 }
 
-/// The folder for new groups. `own` and `mounts` are the contents of `/proc/self/cgroup` and `/proc/self/mounts`;
-/// `controllers` returns those that a folder of version 2 gives to its groups.
+/// Finds the directory for new cgroups. `own` and `mounts` are the contents of `/proc/self/cgroup` and
+/// `/proc/self/mounts`; `controllers` returns the controllers that a v2 directory enables for its children.
 fn parent(own: &str, mounts: &str, controllers: impl Fn(&Path) -> String) -> Option<Parent> {
     let mount = |kind: &str, option: &str| {
         mounts.lines().find_map(|line| {
@@ -130,7 +128,7 @@ fn parent(own: &str, mounts: &str, controllers: impl Fn(&Path) -> String) -> Opt
         return Some(Parent::V1(root.join(own)));
     }
     let (root, own) = (mount("cgroup2", "")?, path(&|kind| kind.is_empty())?);
-    // A group with processes cannot give controllers to groups below it, so the new one is usually a sibling.
+    // A cgroup with processes cannot enable controllers for its children, so the new one is usually a sibling.
     let own = root.join(own);
     own.ancestors()
         .take_while(|folder| folder.starts_with(&root))

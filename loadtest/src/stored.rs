@@ -10,7 +10,7 @@ use crate::figures::Errors;
 use crate::http::Connection;
 use crate::run::{CATCH_UP, PATIENCE, Plan, REDIAL, data_id, get_request, publish_request};
 
-/// Number of connections for this.
+/// Number of connections that publish or verify the configs.
 const HELPERS: usize = 32;
 
 /// Publishes version 0 of every key, and waits until every address returns the last ones.
@@ -82,8 +82,8 @@ pub async fn publish(
     join_all(publish).await.map(drop)
 }
 
-/// Checks on every address whether it returns the last acknowledged version of every key. `versions` has keys with
-/// versions.
+/// Checks that every address returns the last acknowledged version of every key. `versions` contains (key, version)
+/// pairs.
 pub(crate) async fn read_back(
     plan: &Plan,
     addresses: &[SocketAddr],

@@ -1,4 +1,4 @@
-//! Clients that subscribe to MCP servers: each asks for its server every ten seconds.
+//! Clients that subscribe to MCP servers: each polls for its server every ten seconds.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ use crate::sessions::open_many;
 /// Number of connections that release the servers.
 const RELEASING: usize = 32;
 
-/// Timeout of an answer.
+/// Request timeout.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Parameters of a run.
@@ -34,15 +34,15 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub struct ToolsPlan {
     /// HTTP `host:port` of each node. Clients are distributed over all nodes.
     pub addresses: Vec<String>,
-    /// Number of MCP servers, which the clients ask for in turn.
+    /// Number of MCP servers, assigned to the clients round-robin.
     pub servers: usize,
     /// Number of tools of each server.
     pub tools: usize,
     /// Number of clients.
     pub clients: usize,
-    /// Interval between two questions of a client.
+    /// Interval between two queries of a client.
     pub interval: Duration,
-    /// Duration that is measured, after each client has asked once.
+    /// Duration of the measurement, which starts after each client has sent one query.
     pub duration: Duration,
     /// Server processes whose CPU time and memory are reported.
     pub pids: Vec<u32>,
@@ -53,15 +53,15 @@ pub struct ToolsPlan {
 pub struct ToolsFigures {
     /// Number of MCP servers.
     pub servers: usize,
-    /// Seconds that their release took.
+    /// Time taken to release the MCP servers, in seconds.
     pub release_seconds: f64,
     /// Number of clients.
     pub clients: usize,
-    /// Number of right answers per second.
+    /// Number of correct responses per second.
     pub answers_per_second: f64,
-    /// Number of questions without a right answer.
+    /// Number of queries without a correct response.
     pub errors: u64,
-    /// Latency of the answers.
+    /// Query latency.
     pub latency_us: Latency,
     /// CPU time of the servers, in percent of one core.
     pub server_cpu_percent: f64,
@@ -95,10 +95,10 @@ struct Found {
     latencies: Mutex<Histogram<u64>>,
 }
 
-/// Releases the servers, and lets the clients ask for them.
+/// Releases the MCP servers, and runs the clients that poll for them.
 ///
 /// # Errors
-/// A server cannot be released, or a client cannot connect.
+/// Fails if an MCP server cannot be released, or a client cannot connect.
 pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
@@ -115,7 +115,7 @@ pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
     let begin = Instant::now();
     let mut asking = JoinSet::new();
     for (number, sdk) in open.into_iter().enumerate() {
-        // First questions are distributed over one interval, as if the clients had started one by one.
+        // First queries are spread over one interval, as if the clients had started one by one.
         let part = u32::try_from(number).context("clients")?;
         let all = u32::try_from(plan.clients.max(1)).context("clients")?;
         let first = begin + plan.interval * part / all;
@@ -195,7 +195,7 @@ async fn release(sdk: &mut Sdk, number: usize, tools: usize) -> anyhow::Result<(
     Ok(())
 }
 
-/// Asks for one server until the connection ends.
+/// Polls for one MCP server until the connection closes.
 async fn ask_on(mut sdk: Sdk, name: String, first: Instant, interval: Duration, found: Arc<Found>) {
     let request = QueryMcpServerRequest {
         name: name.as_str().into(),

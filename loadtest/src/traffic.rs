@@ -32,7 +32,7 @@ impl Traffic {
         Self(both.map(|(ends, bytes)| (*ends, *bytes)).collect())
     }
 
-    /// Bytes sent since `before`. Connections that have ended meanwhile are not included.
+    /// Bytes sent since `before`. Connections that have closed in the meantime are not included.
     #[must_use]
     pub fn since(&self, before: &Self) -> u64 {
         let grown = self.0.iter().map(|(ends, bytes)| {

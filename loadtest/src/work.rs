@@ -1,26 +1,26 @@
-//! Kinds of work in a run, and how thoroughly their answers are checked.
+//! The workloads of a run, and how thoroughly their responses are checked.
 
 /// Request that is repeated in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Work {
-    /// Publish over HTTP: each connection writes its own keys in turn, every time another content.
+    /// Publish over HTTP: each connection writes its own keys round-robin, with new content each time.
     Write,
-    /// Get over HTTP: random keys of those published before the run.
+    /// Read over HTTP: random keys that were published before the run.
     Read,
-    /// Publish over gRPC; what was acknowledged is looked for over HTTP.
+    /// Publish over gRPC; acknowledged writes are verified over HTTP.
     GrpcWrite,
     /// Query over gRPC.
     GrpcRead,
-    /// Health check over gRPC: what an idle client sends.
+    /// Send health checks over gRPC, as an idle client does.
     GrpcBeat,
     /// Register over HTTP, a new instance each time.
     Register,
-    /// Light beats over HTTP, of instances registered before the run.
+    /// Send lightweight heartbeats over HTTP, for instances registered before the run.
     Beat,
     /// List over HTTP: random services of ten instances.
     Query,
-    /// Register over gRPC, a new instance of another service each time.
+    /// Register over gRPC, a new instance in a different service each time.
     GrpcRegister,
     /// Query services of ten instances over gRPC.
     GrpcQuery,
@@ -53,7 +53,7 @@ impl Work {
         )
     }
 
-    /// True if it concerns instances, not configs.
+    /// Returns true if the workload uses instances, not configs.
     #[must_use]
     pub fn is_naming(self) -> bool {
         matches!(
@@ -62,29 +62,29 @@ impl Work {
         )
     }
 
-    /// True if it publishes configs.
+    /// Returns true if the workload publishes configs.
     pub(crate) fn is_write(self) -> bool {
         matches!(self, Self::Write | Self::GrpcWrite)
     }
 
-    /// True if it reads configs.
+    /// Returns true if the workload reads configs.
     pub(crate) fn is_read(self) -> bool {
         matches!(self, Self::Read | Self::GrpcRead)
     }
 
-    /// True if it registers instances.
+    /// Returns true if the workload registers instances.
     pub(crate) fn is_register(self) -> bool {
         matches!(self, Self::Register | Self::GrpcRegister)
     }
 }
 
-/// How thoroughly the answers to reads are checked.
+/// How thoroughly the responses to reads are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Check {
-    /// Every byte, or every instance; and what was acknowledged is looked for on every address after the run.
+    /// Check every byte or instance, and verify acknowledged writes on every address after the run.
     Content,
-    /// Status and length, or number of instances, only: for the floor server, which stores nothing it could
-    /// give back.
+    /// Check only the status and the length or number of instances. For the floor server, which stores no readable
+    /// data.
     Length,
 }

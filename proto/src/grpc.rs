@@ -8,7 +8,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 /// Length of the prefix of each message: flag and length.
 pub const PREFIX_BYTES: usize = 5;
 
-/// Maximum size of a message in both directions (Nacos: 10 MiB). A longer one is refused before any of it is stored.
+/// Maximum size of a message in both directions (Nacos: 10 MiB). A longer one is rejected before any of it is buffered.
 pub const MESSAGE_BYTES_MAX: usize = 10_485_760;
 
 /// Maximum memory reserved for a message before its bytes arrive. The length comes from the peer: if it were trusted,
@@ -41,7 +41,7 @@ pub enum FrameError {
     },
 }
 
-/// Puts the five bytes of the prefix in front of an uncompressed message.
+/// Prepends the five-byte prefix to an uncompressed message.
 #[must_use]
 pub fn frame(message: &[u8]) -> Bytes {
     let length = u32::try_from(message.len()).expect("a message is far below four gigabytes");
@@ -55,7 +55,7 @@ pub fn frame(message: &[u8]) -> Bytes {
 /// Splits the received data of a stream into messages.
 ///
 /// Call [`push`](Self::push) with each chunk, then [`next_frame`](Self::next_frame) until it returns `None`. The
-/// decoder stores at most one incomplete message and one chunk. After an error every further call returns the same
+/// decoder buffers at most one incomplete message and one chunk. After an error, every later call returns the same
 /// error.
 #[derive(Debug)]
 pub struct FrameDecoder {

@@ -1,13 +1,13 @@
 //! Types of all messages and stored rows.
 //!
 //! [`command`], [`cluster`], [`naming`] and [`tables`] are generated from the `.proto` files next to this crate's
-//! `Cargo.toml`. The generated code is checked in, so a build needs no `protoc`. `proto/tests/generated.rs` compares
-//! it with the `.proto` files, and can generate it again.
+//! `Cargo.toml`. The generated code is checked in, so a build needs no `protoc`. `proto/tests/generated.rs` compares it
+//! with the `.proto` files, and can regenerate it.
 //!
 //! [`nacos`] has the messages of Nacos SDKs: a generated envelope, and JSON messages written by hand. [`grpc`] is the
 //! framing around them.
 //!
-//! This crate knows neither the raft core nor the server. They convert its types into their own.
+//! This crate depends on neither the raft core nor the server. They convert its types into their own.
 
 /// Commands of the replicated state machine, as stored in the log: `command.proto`.
 #[expect(
@@ -19,7 +19,7 @@ pub mod command {
     include!("generated/command.rs");
 }
 
-/// Messages between nodes, and between operators' commands and nodes: `cluster.proto`.
+/// Messages between nodes, and between operator commands and nodes: `cluster.proto`.
 #[expect(
     missing_docs,
     clippy::large_enum_variant,

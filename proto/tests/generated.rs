@@ -1,4 +1,4 @@
-//! The checked-in Rust code of the crate `proto` is what its `.proto` files say.
+//! Checks that the checked-in Rust code of the crate `proto` matches its `.proto` files.
 //!
 //! Generated code is checked in so that a build needs neither `protoc` nor a build script. This test compiles every
 //! `proto/*.proto` with `protox` (a compiler written in Rust) and compares the result with `proto/src/generated/`. After a
@@ -8,7 +8,7 @@
 //! REWRITE=1 cargo test -p proto --test generated
 //! ```
 //!
-//! A new file also needs a module of its own in `proto/src/lib.rs` and, before the first run, an empty file in
+//! A new file also needs its own module in `proto/src/lib.rs` and, before the first run, an empty file in
 //! `proto/src/generated/`: the crate must compile for this test to run.
 
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ fn checked_in_code_matches_the_proto_files() {
     }
 }
 
-/// File name to text of everything the `.proto` files give.
+/// Generates the code for all `.proto` files, as a map from file name to content.
 fn generate(root: &Path) -> BTreeMap<String, String> {
     let protos = proto_files(root);
     let descriptors = protox::compile(&protos, [root]).expect("the .proto files compile");

@@ -1,4 +1,4 @@
-//! The JSON messages: written so that the strictest SDK reads them, read so that the laxest is understood.
+//! Tests of the JSON messages: the output must suit the strictest SDK, and input from the laxest must be accepted.
 
 use proto::nacos::config::*;
 use proto::nacos::naming::*;
@@ -17,7 +17,7 @@ fn written<M: Message>(message: &M) -> Value {
     serde_json::from_str(&text).expect("and are JSON")
 }
 
-/// What every answer of a type says in success and failure, fields of its own given as JSON.
+/// Checks the success and failure responses of a type. `own` has the type's own fields as JSON.
 fn answers<'a, R: Response<'a>>(own: &Value) {
     let with = |mut envelope: Value| {
         let fields = envelope.as_object_mut().expect("an object");

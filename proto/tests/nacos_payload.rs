@@ -1,11 +1,11 @@
-//! The envelope, byte by byte, and the framing around it.
+//! Byte-level tests of the envelope and the gRPC framing.
 
 use bytes::Bytes;
 use prost::Message as _;
 use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, frame};
 use proto::nacos::{self, HEADERS_MAX, Payload, PayloadError, Response, config, naming, remote, wire};
 
-/// Written down from the field numbers alone.
+/// Golden bytes, derived from the field numbers alone.
 const HEALTH_CHECK: &[u8] = b"\x12\x25\
     \x1a\x12HealthCheckRequest\
     \x3a\x06\x0a\x01a\x12\x01b\
@@ -67,7 +67,8 @@ fn what_the_generated_code_writes_is_read_and_the_other_way_round() {
     assert_eq!(again, request);
 }
 
-/// One allocation: the lengths in front of a body take one to four bytes, and all must come out right.
+/// Encoding uses one allocation. The lengths before a body take one to four bytes, and every size must be encoded
+/// correctly.
 #[test]
 fn every_length_of_a_body_comes_back() {
     for length in [
@@ -91,8 +92,8 @@ fn every_length_of_a_body_comes_back() {
     }
 }
 
-/// What many are told is rendered once: put in as it is it makes the bytes of the message as a whole, however
-/// long it is.
+/// Content for many clients is rendered once. Inserting it must give the same bytes as encoding the entire message, at
+/// any length.
 #[test]
 fn a_field_that_is_ready_is_put_in_as_it_is() {
     let bare = naming::QueryServiceResponse::ok().answering(Some("7".into()));
@@ -116,7 +117,7 @@ fn a_field_that_is_ready_is_put_in_as_it_is() {
 
 #[test]
 fn unknown_fields_are_skipped_and_missing_ones_are_empty() {
-    // Field 1 a number, field 9 text, field 15 a group's begin and end, field 5 eight bytes.
+    // Field 1 is a varint, field 9 a string, field 15 a group start and end, field 5 eight bytes.
     let mut bytes = b"\x08\x05\x4a\x02hi\x7b\x7c\x29\0\0\0\0\0\0\0\0".to_vec();
     let payload = decode(&bytes).expect("nothing known is a payload, too");
     assert_eq!(
@@ -128,7 +129,7 @@ fn unknown_fields_are_skipped_and_missing_ones_are_empty() {
         decode(&bytes).expect("a payload").type_name(),
         "HealthCheckRequest"
     );
-    // The type's address in an Any is never interpreted, whatever it is.
+    // The type URL of an `Any` is never interpreted.
     assert_eq!(
         decode(b"\x1a\x06\x0a\x02\xff\xff\x12\x00")
             .expect("a payload")

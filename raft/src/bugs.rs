@@ -1,7 +1,7 @@
 //! Deliberate bugs (feature `seeded-bugs`). Each disables one guard of the core.
 //!
-//! The simulator must detect every one of them; this shows that it would also find a real mistake of the same kind.
-//! Without the feature no bug can be set, and every check for one is a constant `false`.
+//! The simulator must detect every one of them, which shows that it would also find a real bug of the same kind.
+//! Without the feature no bug can be enabled, and every check for one is a constant `false`.
 
 /// A guard that can be disabled, named after the hazard it protects against. Comments in this crate refer to the
 /// hazards by these names.
@@ -24,10 +24,10 @@ pub enum Bug {
     R5Rollback,
     /// A learner refuses to vote, although the candidate counts it as a voter.
     R6,
-    /// A node with a higher term does not answer a leader with a lower one. With pre-vote and check-quorum, the node
+    /// A node with a higher term does not reply to a leader with a lower term. With pre-vote and check-quorum, the node
     /// can then neither follow nor be elected.
     R7,
-    /// A leader serves reads without asking a quorum whether it still leads.
+    /// A leader serves reads without confirming its leadership with a quorum.
     R9,
     /// Every append truncates the log after its last entry, even an old duplicate.
     R12,
@@ -35,25 +35,25 @@ pub enum Bug {
     R13,
     /// A lost append is not repaired, because heartbeat replies do not restart a stalled replication.
     R14,
-    /// The log is restarted at the first piece of a snapshot, before the file is complete.
+    /// The log is reset at the first chunk of a snapshot, before the file is complete.
     R15,
     /// After a restart, all entries from the base of the log are applied again.
     R16,
-    /// Replies of another incarnation of a node count as the member's own.
+    /// Replies from another incarnation of a node are attributed to the member.
     R30,
-    /// A suspicion is cleared at the first acknowledgement.
+    /// A node's suspect state is cleared at its first acknowledgement.
     R43,
     /// A peer that has become suspect keeps its previous match index.
     R44,
     /// A node applies entries that are committed but not yet durable on it.
     R46,
-    /// A suspicion stored on disk is ignored at the start.
+    /// A persisted suspect state is ignored at startup.
     R51,
     /// A leader still relies on what a peer acknowledged before its restart.
     R53,
     /// A follower silently ignores a conflict between its committed entries and the leader's log.
     R54,
-    /// The log does not wait for a member that takes long to install a snapshot.
+    /// Log compaction does not wait for a member that is slow to install a snapshot.
     R55,
 }
 

@@ -12,20 +12,20 @@ use crate::types::{NodeId, Term, Token};
 /// State of a candidate.
 #[derive(Debug)]
 pub(crate) struct Candidate {
-    /// True during a pre-vote, which only asks whether this node would win. Its term is not raised yet.
+    /// True during the pre-vote phase, in which the term is not incremented yet.
     pub(crate) is_pre: bool,
     /// The term for which votes are requested.
     asked: Term,
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
-    /// The write that makes the node's own vote durable. The vote counts after that (R1).
+    /// The write that makes the node's own vote durable. The vote counts only after this write (R1).
     own_vote: Option<Token>,
     timer: Timer,
 }
 
 impl Candidate {
-    /// Begins a pre-vote, which asks whether this node would win, without raising the term. A node that was cut off
-    /// cannot win, so its term stays low and it does not depose the leader when it returns.
+    /// Starts a pre-vote, which checks whether this node would win without incrementing the term. A partitioned node
+    /// cannot win, so its term stays low and it does not disrupt the leader when it rejoins.
     pub(crate) fn pre(core: &mut Core) -> Candidate {
         let asked = core.term.next();
         let request = VoteRequest {
@@ -45,8 +45,8 @@ impl Candidate {
         }
     }
 
-    /// Raises the term and requests votes. The requests are sent after the term and the node's own vote are durable:
-    /// after a crash, this node must not vote for another candidate in the same term.
+    /// Increments the term and requests votes. The requests are sent after the term and the node's own vote are
+    /// durable: after a crash, this node must not vote for another candidate in the same term.
     pub(crate) fn real(core: &mut Core, transfer: bool) -> Candidate {
         core.term = core.term.next();
         core.vote = Some(core.id());
@@ -77,14 +77,14 @@ impl Candidate {
         candidate
     }
 
-    /// Handles a tick. Returns true when the time for answers is over. That time begins when the node's own vote is
-    /// durable and the requests were sent. Otherwise a candidate whose disk stalls for longer than a timeout would
-    /// raise its term again and again before any other node has received a request.
+    /// Handles a tick. Returns true when the election has timed out. The timer starts once the node's own vote is
+    /// durable and the requests are sent. Otherwise a candidate whose disk stalls for longer than a timeout would
+    /// increment its term repeatedly before any other node has received a request.
     pub(crate) fn tick(&mut self) -> bool {
         self.own_vote.is_none() && self.timer.tick()
     }
 
-    /// Writes became durable, possibly including the node's own vote.
+    /// Handles completed writes, which may include the node's own vote.
     pub(crate) fn on_persisted(&mut self, core: &Core) {
         if self.own_vote.is_some_and(|token| core.writes.is_durable(token)) {
             self.own_vote = None;
@@ -92,7 +92,7 @@ impl Candidate {
         }
     }
 
-    /// Handles an answer. Only the first answer of each voter counts, and only to the current request.
+    /// Handles a vote reply. Only each voter's first reply to the current request counts.
     pub(crate) fn on_reply(&mut self, from: NodeId, reply: VoteReply, is_pre: bool) {
         if self.is_pre == is_pre && reply.term == self.asked {
             self.votes.entry(from).or_insert(reply.granted);

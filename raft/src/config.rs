@@ -2,39 +2,39 @@
 
 use crate::error::ConfigError;
 
-/// Settings of the core. The owner determines the length of a tick.
+/// Settings of the Raft core. The driver determines the length of a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Ticks between two heartbeats of a leader. Default 5 (with ticks of 20 ms: 100 ms).
     pub heartbeat_ticks: u32,
-    /// Shortest election timeout. Each timeout is drawn at random from `election_ticks..2 * election_ticks`. A leader
-    /// steps down if it has not heard from a quorum for this time, and a follower refuses other candidates for this
-    /// time after hearing from a leader. Default 25 (500 ms).
+    /// Minimum election timeout. Each timeout is chosen at random from `election_ticks..2 * election_ticks`. A leader
+    /// steps down if it has not heard from a quorum for this long, and a follower rejects other candidates for this
+    /// long after hearing from a leader. Default 25 (500 ms).
     pub election_ticks: u32,
     /// Maximum size of an entry's payload. Default 12 MiB.
     pub entry_bytes_max: usize,
     /// Maximum size of the entries in one append, by [`crate::Entry::size_bytes`]. A single larger entry is sent alone.
     /// Default 1 MiB.
     pub append_bytes_max: usize,
-    /// Maximum number of unanswered appends to one member. Default 256.
+    /// Maximum number of in-flight appends per member. Default 256.
     pub inflight_count_max: usize,
-    /// Maximum size of the unanswered appends to one member. Default 32 MiB.
+    /// Maximum total size of the in-flight appends per member. Default 32 MiB.
     pub inflight_bytes_max: usize,
-    /// Maximum size of the entries that a leader has appended but not committed. Beyond it, proposals are refused.
-    /// Default 64 MiB.
+    /// Maximum total size of a leader's uncommitted entries. Proposals beyond this limit are rejected. Default 64 MiB.
     pub uncommitted_bytes_max: usize,
-    /// Maximum size of the entries given out to be applied but not confirmed. Further entries wait. Default 32 MiB.
+    /// Maximum total size of the entries passed to the state machine but not yet confirmed as applied. Additional
+    /// entries wait. Default 32 MiB.
     pub unapplied_bytes_max: usize,
     /// Maximum size of applied and durable entries kept in memory for followers. A node without followers keeps none.
     /// Default 16 MiB.
     pub cache_bytes_max: usize,
     /// Size of the log kept before the applied index for slow members. Default 64 MiB.
     pub retained_bytes_max: usize,
-    /// Maximum size of a snapshot piece. Default 1 MiB.
+    /// Maximum size of a snapshot chunk. Default 1 MiB.
     pub chunk_bytes_max: usize,
-    /// Maximum number of unanswered pieces to one member. Default 4.
+    /// Maximum number of in-flight snapshot chunks per member. Default 4.
     pub chunk_inflight_max: usize,
-    /// Maximum number of readers waiting for an index. Further ones are refused. Default 65,536.
+    /// Maximum number of reads waiting for a read index. Additional ones are rejected. Default 65,536.
     pub readers_max: usize,
     /// The guard to disable, to prove that tests detect it.
     #[cfg(feature = "seeded-bugs")]
@@ -68,10 +68,11 @@ impl Default for Config {
 const TICKS_MAX: u32 = 1 << 20;
 
 impl Config {
-    /// Checks the settings.
+    /// Validates the settings.
     ///
     /// # Errors
-    /// For example a window smaller than two of the largest entries, through which such an entry might never fit.
+    /// A setting is invalid: for example, a window is smaller than twice the maximum entry size, so a large entry might
+    /// never be sent.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let is_out_of_range = self.heartbeat_ticks == 0 || self.election_ticks > TICKS_MAX;
         if is_out_of_range || self.election_ticks / 2 < self.heartbeat_ticks {

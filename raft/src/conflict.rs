@@ -1,9 +1,9 @@
 //! Committed entries that differ between two nodes.
 //!
-//! Raft excludes this as long as every disk keeps what it has acknowledged. So one of the two nodes has returned to an
-//! older state: its folder was replaced by an older copy, or an operator has accepted a loss. The node that detects the
-//! conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that leader, and
-//! reports the conflict in [`crate::Status::conflict`].
+//! Raft rules this out as long as no disk loses acknowledged writes. So one of the two nodes has reverted to an older
+//! state: its data directory was replaced by an older copy, or an operator has accepted data loss. The node that
+//! detects the conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that
+//! leader, and reports the conflict in [`crate::Status::conflict`].
 
 use crate::bugs::Bug;
 use crate::core::Core;
@@ -24,8 +24,8 @@ pub struct Conflict {
 }
 
 impl Core {
-    /// Compares an append with the committed entries of this node. Returns true if they contradict each other; no entry
-    /// of the append may then be accepted or acknowledged.
+    /// Compares an append with the committed entries of this node. Returns true if they conflict; no entry of the
+    /// append may then be accepted or acknowledged.
     pub(crate) fn notes_conflict(&mut self, from: NodeId, append: &Append) -> bool {
         let ids = append.entries.iter().map(|entry| entry.id);
         let found = std::iter::once(append.previous)
@@ -36,7 +36,8 @@ impl Core {
         self.note_conflict(from, found)
     }
 
-    /// The same for the last entry of a snapshot, which contains only committed entries.
+    /// Compares the last entry of a snapshot, which is always committed, with the committed entries of this node.
+    /// Returns true if they conflict.
     pub(crate) fn notes_conflict_with_snapshot(&mut self, from: NodeId, meta: &SnapshotMeta) -> bool {
         let found = (meta.last.index <= self.committed)
             .then(|| self.contradicts(meta.last))
@@ -63,12 +64,12 @@ impl Core {
         true
     }
 
-    /// The log equals the leader's up to `index`, so a conflict at or below it is resolved.
+    /// Clears a conflict at or below `index`, up to which the log matches the leader's.
     pub(crate) fn settle_conflict(&mut self, index: Index) {
         self.conflict.take_if(|conflict| conflict.index <= index);
     }
 
-    /// Finds a contradiction between an entry committed by the leader and this log. Returns the index, the own term and
+    /// Checks whether an entry committed by the leader conflicts with this log. Returns the index, the local term and
     /// the leader's term.
     fn contradicts(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
         let base = self.log.base().id;
@@ -80,7 +81,7 @@ impl Core {
         (own != theirs.term).then_some((theirs.index, own, theirs.term))
     }
 
-    /// Finds a contradiction at the entry before the append: the term matches but the checksums differ.
+    /// Checks for a conflict at the entry preceding the append: the term matches but the checksums differ.
     fn breaks_chain(&self, append: &Append) -> Option<(Index, Term, Term)> {
         let first = append.entries.iter().find(|entry| !self.log.holds(entry.id))?;
         let before = first.index().prev();

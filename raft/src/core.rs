@@ -26,7 +26,7 @@ use crate::types::{
 };
 use crate::writes::Writes;
 
-/// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are refused, because
+/// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are rejected, because
 /// incrementing them could overflow.
 pub(crate) const PLAUSIBLE_MAX: u64 = u64::MAX / 2;
 
@@ -36,7 +36,7 @@ pub(crate) struct Core {
     pub(crate) config: Config,
     pub(crate) identity: Identity,
     pub(crate) rng: ChaCha8Rng,
-    /// Ticks since the start. The core has no other clock.
+    /// Ticks since startup. The core has no other clock.
     pub(crate) now: u64,
 
     /// Highest term seen.
@@ -49,7 +49,7 @@ pub(crate) struct Core {
 
     /// Commit index. committed <= last; it may be ahead of what is durable on this node.
     pub(crate) committed: Index,
-    /// Last entry given out to be applied. applied <= applying <= min(committed, durable).
+    /// Last entry passed to the state machine. applied <= applying <= min(committed, durable).
     pub(crate) applying: Index,
     /// Last entry confirmed as applied.
     pub(crate) applied: Index,
@@ -57,61 +57,62 @@ pub(crate) struct Core {
     pub(crate) unapplied: Sizes,
     /// Set while the next entries to apply are being read from disk.
     pub(crate) apply_load: Option<LoadId>,
-    /// Tick before which they are not read again, after a read returned nothing usable.
+    /// Tick until which loading entries to apply is paused, after a read returned nothing usable.
     pub(crate) apply_paused_until: u64,
 
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
     /// number at which this was detected.
     pub(crate) suspicion: Option<Boot>,
-    /// The write that clears the suspicion.
+    /// The write that clears the suspect state.
     pub(crate) clearing: Option<Token>,
-    /// The term in which this node has last acknowledged an append, and the index up to which it did.
+    /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
-    /// Set if the leader's log lacks committed entries of this node.
+    /// Set if committed entries of this node are missing from the leader's log.
     pub(crate) conflict: Option<Conflict>,
     /// Free space on this node's disk.
     pub(crate) space: Space,
 
     /// The newest complete snapshot file of this node.
     pub(crate) snapshot: Option<SnapshotMeta>,
-    /// Set while the owner is making a snapshot.
+    /// Set while the driver is creating a snapshot.
     pub(crate) making: Option<Making>,
     /// The snapshot being received or installed.
     pub(crate) receiving: Option<crate::receive::Receiving>,
     /// A compaction that waits for the checksum of its last entry, which is being read from disk.
     pub(crate) cutting: Option<(LoadId, EntryId)>,
 
-    /// The newest boot seen of each member; replies of earlier boots are ignored. Boot numbers start again with each
-    /// incarnation.
+    /// The latest known boot number of each member; replies from earlier boots are ignored. Boot numbers restart with
+    /// each incarnation.
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
-    /// The newest index up to which the owner allows compaction, while members still need some of the entries.
+    /// Target index of a compaction that the driver allowed but that is deferred, because members still need some of
+    /// the entries.
     pub(crate) put_off: Option<Index>,
-    /// Maximum size of the log kept for such members.
+    /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
-    /// Every member has the log up to this index, as far as the leader knew when it last said so.
+    /// Index up to which every member has the log, as last reported by the leader.
     pub(crate) everywhere: Index,
     /// Purpose of each pending read from disk.
     pub(crate) loads: BTreeMap<LoadId, LoadFor>,
     pub(crate) next_load: LoadId,
-    /// Proposals collected in this turn, to be sent to the leader together.
+    /// Proposals collected in this step batch, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
-    /// Readers of this node that wait for the leader's answer.
+    /// Local reads that are waiting for a read index from the leader.
     pub(crate) asked: AskedReads,
 
-    /// Effects of this turn.
+    /// Effects of the current step batch.
     pub(crate) out: Effects,
-    /// The write of this turn.
+    /// The write being assembled in the current step batch.
     pub(crate) draft: Persist,
-    /// Whether anything has happened since effects were last taken.
+    /// Whether any input was processed since the effects were last taken.
     pub(crate) is_dirty: bool,
 }
 
-/// A snapshot that the owner is making.
+/// A snapshot that the driver is creating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Making {
     /// Tick of the last request.
     pub(crate) asked: u64,
-    /// The applied index at that time. The snapshot will end at this index or later.
+    /// The applied index at the time of the request. The snapshot will end at this index or later.
     pub(crate) from: Index,
 }
 
@@ -122,7 +123,7 @@ pub(crate) enum LoadFor {
     Apply,
     /// Entries for this peer.
     Peer(NodeId),
-    /// A piece of a snapshot for this peer.
+    /// A snapshot chunk for this peer.
     Chunk(NodeId),
     /// The last entry to be removed by a compaction, for its checksum.
     Cut,
@@ -146,12 +147,12 @@ impl Core {
         false
     }
 
-    /// The membership in force.
+    /// The current membership.
     pub(crate) fn configuration(&self) -> &Configuration {
         self.memberships.current()
     }
 
-    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the same id
+    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the same ID
     /// (R30).
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
@@ -173,15 +174,15 @@ impl Core {
         })
     }
 
-    /// Returns whether this node can decide alone.
+    /// Returns whether this node is the only voter.
     pub(crate) fn is_sole_voter(&self) -> bool {
         let me = self.id();
         self.is_voter() && self.configuration().has_quorum(|id| id == me)
     }
 
-    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node may lack entries
-    /// that it helped to commit; a node that is installing a snapshot has no state to serve; and a node without disk
-    /// space could not even append its no-op.
+    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node may be missing
+    /// entries that it helped to commit; a node that is installing a snapshot has no state to serve; and a node without
+    /// disk space could not even append its no-op.
     pub(crate) fn may_campaign(&self) -> bool {
         (self.is_voter() || self.was_voter())
             && self.suspicion.is_none()
@@ -191,7 +192,7 @@ impl Core {
             && self.term.0 < PLAUSIBLE_MAX
     }
 
-    /// Draws a new election timeout (paper §5.2, thesis §3.4).
+    /// Picks a new randomized election timeout (paper §5.2, thesis §3.4).
     pub(crate) fn draw_timeout(&mut self) -> u32 {
         let ticks = self.config.election_ticks;
         ticks + self.rng.next_u32() % ticks
@@ -220,14 +221,14 @@ impl Core {
         self.out.send.push((to, message));
     }
 
-    /// Sends a message after this turn's write, and all earlier ones, are durable.
+    /// Sends a message once the current write and all earlier ones are durable.
     pub(crate) fn send_durably(&mut self, to: NodeId, body: Body) {
         let message = self.message(body);
         self.draft.then_send.push((to, message));
     }
 
-    /// Sends an answer in the current term. Receivers rely on the term in it, so it is sent only after term and vote
-    /// are durable, which they usually are already.
+    /// Sends a reply in the current term. Receivers rely on that term, so the reply is sent only once term and vote are
+    /// durable, which they usually are already.
     pub(crate) fn reply(&mut self, to: NodeId, body: Body) {
         if self.writes.is_promise_durable(self.term, self.vote) {
             self.send(to, body);
@@ -262,13 +263,13 @@ impl Core {
         id
     }
 
-    /// Appends an entry to memory and to this turn's write.
+    /// Appends an entry to the in-memory log and to the current write.
     pub(crate) fn append(&mut self, entry: Entry) {
         self.draft.entries.push(entry.clone());
         self.log.append(entry);
     }
 
-    /// Puts the membership in the entry at `index` into force.
+    /// Activates the membership in the entry at `index`.
     pub(crate) fn adopt(&mut self, index: Index, configuration: Configuration) {
         self.memberships.push(index, configuration);
         self.configuration_changed();
@@ -311,7 +312,7 @@ impl Core {
         }
     }
 
-    /// Restarts the log after a snapshot whose file is complete and durable.
+    /// Resets the log to start after a snapshot whose file is complete and durable.
     pub(crate) fn reset_to(&mut self, meta: &SnapshotMeta) {
         // Committed entries are included in the snapshot. Everything else is no longer claimed to be durable.
         let promised = self.log.durable().min(self.committed);
@@ -345,10 +346,10 @@ impl Core {
         self.committed = self.committed.max(index);
     }
 
-    // --- the end of a turn --------------------------------------------------------------------
+    // --- end of a step batch ------------------------------------------------------------------
 
-    /// Gives out entries to be applied: those that are committed and durable on this node, up to the limit. More follow
-    /// when the owner has confirmed some.
+    /// Emits entries to apply: those that are committed and locally durable, up to the limit. More follow once the
+    /// driver confirms progress.
     pub(crate) fn hand_out_applies(&mut self) {
         if self.is_installing() || self.apply_load.is_some() {
             return;
@@ -396,7 +397,7 @@ impl Core {
         }
     }
 
-    /// Size of the entries that may still be given out to be applied; `None` if the limit is reached.
+    /// Remaining budget for entries to apply, in bytes; `None` if the limit is reached.
     fn apply_room(&self) -> Option<usize> {
         let room = self
             .config
@@ -423,7 +424,7 @@ impl Core {
         }
     }
 
-    /// The owner has applied everything up to `index`.
+    /// Records that the driver has applied all entries up to `index`.
     pub(crate) fn on_applied(&mut self, index: Index) {
         assert!(
             index <= self.applying,
@@ -436,7 +437,7 @@ impl Core {
         }
     }
 
-    /// Completes this turn's write if there is anything to write or any message to send after it.
+    /// Finalizes the current write, if there is anything to write or any message to send after it.
     pub(crate) fn seal_draft(&mut self) {
         let promise = (self.term, self.vote);
         let is_promised = self.writes.is_promised(promise.0, promise.1);
@@ -471,8 +472,9 @@ impl Core {
 
     // --- compaction ---------------------------------------------------------------------------
 
-    /// Removes entries up to `limit`, except for those kept for members that may still need them. While the log is short and
-    /// the volume has room, it keeps its first entry, so that a new member or a damaged state can be restored from the log alone.
+    /// Removes entries up to `limit`, except those retained for members that may still need them. While the log is
+    /// short and the volume has free space, the log keeps its first entry, so that a new member or a corrupt state can
+    /// be restored from the log alone.
     ///
     /// If the checksum of the last removed entry is not in memory, it is read from disk first, since the next entry's
     /// checksum depends on it.
@@ -540,8 +542,8 @@ impl Core {
 
     // --- memory -------------------------------------------------------------------------------
 
-    /// Removes durable entries from memory: those beyond the limit, and all of them if there are no other members to
-    /// send them to. Entries that still have to be applied stay in memory within the limit.
+    /// Evicts durable entries from the cache: those beyond the limit, or all of them if there are no other members to
+    /// send them to. Unapplied entries stay cached within the limit.
     pub(crate) fn evict(&mut self) {
         if self.configuration().members.len() <= 1 {
             self.log.forget(self.applying);

@@ -1,4 +1,4 @@
-//! What the owner of a [`crate::Raft`] must carry out.
+//! The work that the driver of a [`crate::Raft`] must perform.
 
 use std::ops::Range;
 
@@ -10,40 +10,40 @@ use crate::membership::Configuration;
 use crate::message::{Message, ProposalOutcome, SnapshotMeta};
 use crate::types::{HardState, Index, LoadId, LogBase, NodeId, ReadId, Term, Token};
 
-/// Work for the owner. The fields are independent of each other unless stated otherwise. In particular, the leader
-/// writes to its disk while its followers already receive the entries.
+/// Work for the driver. The fields are independent of each other unless stated otherwise. In particular, the leader
+/// writes to its disk in parallel with replicating to its followers.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Effects {
     /// Messages that may be sent before anything below is durable. The transport should keep the order of messages to
     /// the same member, but the core also works if it does not.
     pub send: Vec<(NodeId, Message)>,
-    /// To be written in the order of the tokens, without skipping any. Several may be combined into one sync.
+    /// A write. Writes must be performed in token order, without skipping any. Several may share one sync.
     pub persist: Option<Persist>,
-    /// Data to be read from disk. Answered by [`crate::Input::Loaded`], in any order.
+    /// Data to read from disk. Results are passed back as [`crate::Input::Loaded`], in any order.
     pub load: Vec<Load>,
     /// The next committed entries, directly after the previous ones; empty if there are none. All of them are durable
     /// on this node.
     pub apply: Vec<Entry>,
-    /// Readers of this node that may be served, or are refused.
+    /// Local reads that may be served or were rejected.
     pub reads: Vec<ReadOutcome>,
     /// Results of local proposals and membership changes. An appended proposal is not committed yet: the client must
-    /// get its answer from the state machine.
+    /// get its response from the state machine.
     pub outcomes: Vec<ProposalOutcome>,
-    /// A snapshot to make or to install.
+    /// A snapshot to create or to install.
     pub snapshot: Option<SnapshotWork>,
     /// Set when the term, the role or the known leader has changed.
     pub role: Option<RoleChange>,
-    /// Set when the membership in force has changed: when one is appended, or when it is truncated again.
+    /// Set when the current membership has changed, because a membership entry was appended or truncated.
     pub configuration: Option<Configuration>,
 }
 
 /// A single atomic write. The fields must be applied in the order in which they are declared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Persist {
-    /// Confirms this write and every earlier one.
+    /// Token with which the driver confirms this write and every earlier one.
     pub token: Token,
-    /// A piece of the snapshot being received.
+    /// A chunk of the snapshot being received.
     pub chunk: Option<ChunkWrite>,
     /// Delete the whole log and restart it after this snapshot, whose file is complete and synced.
     pub reset_to: Option<SnapshotMeta>,
@@ -56,25 +56,25 @@ pub struct Persist {
     pub hard_state: Option<HardState>,
     /// Delete all entries up to this base. They are durable in the state machine.
     pub compact_to: Option<LogBase>,
-    /// This node has detected that it lacks entries which it had acknowledged, and becomes suspect from this boot on.
+    /// This node has detected that it is missing entries it had acknowledged, and is suspect from this boot on.
     pub raise_suspicion: bool,
-    /// The suspicion is cleared.
+    /// Clear the suspect state.
     pub clear_suspicion: bool,
-    /// Votes, vote requests and acknowledgements. They are only true after all of the above is durable, so they must
+    /// Votes, vote requests and acknowledgements. They are valid only once all of the above is durable, so they must
     /// not be sent earlier (etcd-io/raft calls these attached responses).
     pub then_send: Vec<(NodeId, Message)>,
 }
 
-/// A piece of a snapshot file to be written.
+/// A chunk of a snapshot file to write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkWrite {
     /// The snapshot.
     pub meta: SnapshotMeta,
     /// Position of `data` in the file, in bytes. 0 begins a new file.
     pub offset: u64,
-    /// The bytes.
+    /// The chunk data.
     pub data: Bytes,
-    /// True for the last piece (`offset + data.len() == meta.size_bytes`). The file must then be verified, synced and
+    /// True for the last chunk (`offset + data.len() == meta.size_bytes`). The file must then be verified, synced and
     /// renamed.
     pub last: bool,
 }
@@ -82,7 +82,7 @@ pub struct ChunkWrite {
 /// A request to read from disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// Repeated in the answer.
+    /// Request ID, echoed in the response.
     pub id: LoadId,
     /// What to read.
     pub what: LoadWhat,
@@ -93,12 +93,12 @@ pub struct Load {
 pub enum LoadWhat {
     /// Entries of the log: at least one, from the start of the range until its end or until `bytes_max` is reached.
     Entries {
-        /// Half-open.
+        /// Half-open range of indices.
         range: Range<Index>,
-        /// Limit by [`Entry::size_bytes`].
+        /// Size limit, measured by [`Entry::size_bytes`].
         bytes_max: usize,
     },
-    /// A piece of a snapshot file.
+    /// A chunk of a snapshot file.
     Chunk {
         /// The snapshot.
         meta: SnapshotMeta,
@@ -109,25 +109,25 @@ pub enum LoadWhat {
     },
 }
 
-/// Result for a reader.
+/// Result of a read index request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadOutcome {
-    /// The reader.
+    /// ID of the read.
     pub id: ReadId,
-    /// The reader may be served after this index was applied; or the reason why it is refused.
+    /// The index that must be applied before the read is served, or the reason for the rejection.
     pub result: Result<Index, Refusal>,
 }
 
-/// Work on snapshots.
+/// A snapshot task for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotWork {
-    /// A member needs entries that are no longer in the log. Make a snapshot of the current applied index and answer
+    /// A member needs entries that are no longer in the log. Create a snapshot at the current applied index and respond
     /// with [`crate::Input::SnapshotMade`].
     Make {
         /// The snapshot must include this index.
         at_least: Index,
     },
-    /// The file is complete, and the log starts after it. Load it into the state machine and answer with
+    /// The file is complete, and the log starts after it. Load it into the state machine and respond with
     /// [`crate::Input::Installed`]. No entries are applied in the meantime.
     Install(SnapshotMeta),
 }
@@ -140,7 +140,7 @@ pub enum RoleKind {
     Learner,
     /// Follows a leader or waits for one.
     Follower,
-    /// Asks whether it would win an election (thesis §9.6).
+    /// Runs a pre-vote to check whether it would win an election (thesis §9.6).
     PreCandidate,
     /// Requests votes.
     Candidate,
@@ -151,9 +151,9 @@ pub enum RoleKind {
 /// The current term, role and leader, after one of them has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RoleChange {
-    /// The term now.
+    /// The current term.
     pub term: Term,
-    /// The role now.
+    /// The current role.
     pub role: RoleKind,
     /// The leader of the term, if it is known.
     pub leader: Option<NodeId>,

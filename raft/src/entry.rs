@@ -1,4 +1,4 @@
-//! A log entry and its place in the chain of checksums.
+//! Log entries and their checksum chain.
 
 use bytes::Bytes;
 
@@ -11,12 +11,12 @@ pub enum EntryKind {
     Noop,
     /// A command for the state machine. The core does not interpret it.
     Command,
-    /// An encoded [`crate::Configuration`]. It is in force as soon as it is appended.
+    /// An encoded [`crate::Configuration`]. It takes effect as soon as it is appended.
     Configuration,
 }
 
 impl EntryKind {
-    /// The byte for the kind on disk, in messages and in the checksum.
+    /// The byte that encodes the kind on disk, in messages and in the checksum.
     pub fn as_byte(self) -> u8 {
         match self {
             EntryKind::Noop => 0,
@@ -25,7 +25,7 @@ impl EntryKind {
         }
     }
 
-    /// The reverse of [`EntryKind::as_byte`].
+    /// The inverse of [`EntryKind::as_byte`].
     pub fn from_byte(byte: u8) -> Option<EntryKind> {
         match byte {
             0 => Some(EntryKind::Noop),
@@ -40,9 +40,9 @@ impl EntryKind {
 /// them unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Term and position.
+    /// Term and index.
     pub id: EntryId,
-    /// What the payload is.
+    /// Kind of the payload.
     pub kind: EntryKind,
     /// The command or configuration; empty for a no-op.
     pub payload: Bytes,

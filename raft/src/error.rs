@@ -1,8 +1,8 @@
-//! Errors. A refusal is definite: the proposal is not in the log and never will be.
+//! Errors. A rejection is definitive: the proposal is not in the log and never will be.
 
 use crate::types::NodeId;
 
-/// Reason why a proposal, a change or a read was refused.
+/// Reason why a proposal, a membership change or a read was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// No leader is known. The caller may retry after the next election.
@@ -11,7 +11,7 @@ pub enum Refusal {
     /// Another node is the leader.
     #[error("not the leader; the leader is node {0}")]
     NotLeader(NodeId),
-    /// Too many entries wait to be committed. The caller may retry later.
+    /// Too many entries are waiting to be committed. The caller may retry later.
     #[error("too many uncommitted bytes")]
     Overloaded,
     /// The disk of this node, or of too many members, is nearly full.
@@ -32,7 +32,7 @@ pub enum Refusal {
     /// The node is not a member.
     #[error("node {0} is not a member")]
     UnknownMember(NodeId),
-    /// The node id belongs to a member with another incarnation, which must be removed first.
+    /// The node ID belongs to a member with another incarnation, which must be removed first.
     #[error("node {0} is a member with a different incarnation")]
     OtherIncarnation(NodeId),
     /// The address belongs to another member.
@@ -49,10 +49,10 @@ pub enum Refusal {
 /// Reason why settings are invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// A limit is smaller than two of the largest entries.
+    /// A limit is smaller than twice the maximum entry size.
     #[error("{name} must be at least {minimum} bytes")]
     LimitTooSmall {
-        /// The setting.
+        /// Name of the setting.
         name: &'static str,
         /// Minimum value of the setting.
         minimum: usize,

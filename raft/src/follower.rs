@@ -1,4 +1,4 @@
-//! Following a leader: appends, heartbeats, votes, and requests to the leader.
+//! Follower logic: appends, heartbeats, votes, and requests to the leader.
 
 use crate::bugs::Bug;
 use crate::core::{Core, PLAUSIBLE_MAX};
@@ -18,7 +18,7 @@ use crate::types::{Index, NodeId, Space};
 pub(crate) struct Follower {
     /// The leader of the term, if it is known.
     pub(crate) leader: Option<NodeId>,
-    /// Election timer. Reset by messages of the leader and by granting a vote.
+    /// Election timer. Reset by messages from the leader and by granting a vote.
     pub(crate) timer: Timer,
 }
 
@@ -30,14 +30,14 @@ impl Follower {
         }
     }
 
-    /// Called when a message of the leader has arrived.
+    /// Records that a message from the leader has arrived.
     pub(crate) fn hear(&mut self, leader: NodeId) {
         self.leader = Some(leader);
         self.timer.elapsed = 0;
     }
 
-    /// Returns whether a leader was heard from within the shortest election timeout. Until that has passed, this node
-    /// votes for no other candidate. So a node that cannot reach the leader does not depose it (thesis §4.2.3).
+    /// Returns whether a leader was heard from within the minimum election timeout. During that time this node votes
+    /// for no other candidate, so a node that cannot reach the leader does not disrupt it (thesis §4.2.3).
     pub(crate) fn has_live_leader(&self, election_ticks: u32) -> bool {
         self.leader.is_some() && self.timer.elapsed < election_ticks
     }
@@ -46,10 +46,10 @@ impl Follower {
 impl Core {
     // --- votes --------------------------------------------------------------------------------
 
-    /// Returns whether this node would grant the vote. It never does while it is suspect, because its log may lack
-    /// entries that were committed with its help. It never does before it knows any membership; otherwise two nodes
-    /// that have lost their data could elect each other. A learner may vote, because the candidate's log may already
-    /// contain the entry that makes it a voter (R6).
+    /// Returns whether this node would grant the vote. A suspect node never does, because its log may be missing
+    /// entries that it helped to commit. Neither does a node that knows no membership yet; otherwise two nodes that
+    /// have lost their data could elect each other. A learner may vote, because the candidate's log may already contain
+    /// the entry that promotes it (R6).
     fn may_grant(&self, request: &VoteRequest) -> bool {
         let is_barred = self.has_bug(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
@@ -60,8 +60,7 @@ impl Core {
 
     pub(crate) fn on_pre_vote(&mut self, from: NodeId, request: VoteRequest, has_live_leader: bool) {
         let granted = request.term > self.term && !has_live_leader && self.may_grant(&request);
-        // A pre-vote makes no promise, so the answer need not wait for the disk. A refusal tells the candidate this
-        // node's term.
+        // A pre-vote is not binding, so the reply need not wait for the disk. A rejection carries this node's term.
         self.send(
             from,
             Body::PreVoteReply(VoteReply {
@@ -152,15 +151,15 @@ impl Core {
         if end >= base {
             self.settle_conflict(end);
         }
-        // An append that only raises the commit index needs no second acknowledgement of the same entries. If the first
-        // one was lost, the leader asks again after its next heartbeat, and that append is answered.
+        // An append that only advances the commit index needs no second acknowledgement of the same entries. If the
+        // first one was lost, the leader retries after its next heartbeat, and that append gets a reply.
         if !is_notice {
             self.acknowledge(from, end.max(base));
         }
     }
 
-    /// Number of leading entries that are already in the log. For an old or repeated append these are all entries; it
-    /// must change nothing, and in particular not truncate the log (R12).
+    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of them; such
+    /// an append must change nothing, and in particular must not truncate the log (R12).
     fn matching(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.holds(entry.id);
         entries
@@ -181,7 +180,7 @@ impl Core {
     }
 
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
-    /// essential. So a follower with little space accepts all small entries, which includes deletions, trims and
+    /// essential, so a follower that is low on space accepts all small entries, which include deletions, trims and
     /// memberships; the disk reserve covers other small entries. At the critical level it accepts none.
     fn takes(&self, entries: &[Entry]) -> bool {
         match self.space {
@@ -194,7 +193,7 @@ impl Core {
         }
     }
 
-    /// Acknowledges that the log equals the leader's up to `matched`. Sent after the entries are durable (R2).
+    /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable (R2).
     fn acknowledge(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
@@ -210,9 +209,9 @@ impl Core {
             self.raise_suspicion();
         }
         self.everywhere = heartbeat.everywhere;
-        // The leader has limited the commit index to what it knows to be in this log. A suspect node may lack these
-        // entries, or have others from an older copy of its folder. It gets the commit index from appends instead,
-        // which identify the preceding entry.
+        // The leader has capped the commit index at what it knows to be in this log. A suspect node may be missing
+        // these entries, or have different ones from an older copy of its data directory. It gets the commit index from
+        // appends instead, which identify the preceding entry.
         if self.suspicion.is_none() {
             self.commit_to(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }
@@ -226,7 +225,7 @@ impl Core {
         );
     }
 
-    /// Answers a leader with an older term with the current one. Otherwise it would continue to lead, while this node
+    /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while this node
     /// could neither follow it nor be elected, because of pre-vote and check-quorum (R7).
     pub(crate) fn on_outdated_leader(&mut self, from: NodeId) {
         if self.has_bug(Bug::R7) {
@@ -236,9 +235,9 @@ impl Core {
         self.reply(from, Body::HeartbeatReply(HeartbeatReply { round: 0, durable }));
     }
 
-    // --- what travels to the leader -----------------------------------------------------------
+    // --- requests to the leader ---------------------------------------------------------------
 
-    /// Sends this turn's proposals and read requests to the leader, if it is known.
+    /// Forwards the collected proposals and read requests to the leader, if it is known.
     pub(crate) fn ask_leader(&mut self, leader: Option<NodeId>) {
         let proposals = std::mem::take(&mut self.forwards);
         let Some(leader) = leader else {
@@ -273,7 +272,7 @@ impl Core {
         }
     }
 
-    /// Refuses proposals that were sent to the wrong node. This is definite: they are in no log.
+    /// Rejects proposals that were forwarded to the wrong node. The rejection is definitive: they are in no log.
     pub(crate) fn refuse_forward(&mut self, to: NodeId, proposals: &[Proposal], refusal: Refusal) {
         let result = Err(refusal);
         let refused = proposals
@@ -286,12 +285,12 @@ impl Core {
         self.send(to, Body::ForwardReply(refused));
     }
 
-    /// Handles the leader's answer for readers of this node.
+    /// Handles the leader's reply to local read index requests.
     pub(crate) fn on_read_index_reply(&mut self, reply: ReadIndexReply) {
         if reply.asker != self.identity.boot {
             return;
         }
-        // That node was no longer the leader. The readers keep waiting, and the next leader is asked.
+        // That node was no longer the leader. The reads stay pending and are sent to the next leader.
         if matches!(reply.result, Err(Refusal::NoLeader | Refusal::NotLeader(_))) {
             return;
         }
@@ -302,7 +301,7 @@ impl Core {
         }
     }
 
-    /// Repeats requests that may have been lost, and refuses readers that have waited too long.
+    /// Retries read index requests that may have been lost, and rejects reads that have timed out.
     pub(crate) fn tick_reads(&mut self) {
         if self.asked.count() == 0 {
             return;
@@ -318,8 +317,8 @@ impl Core {
     }
 }
 
-/// Checks an append before anything is changed: indices, terms, chain and memberships. Returns its memberships, or
-/// `None` if a correct leader cannot have sent it or if it was damaged on the way.
+/// Validates an append before any state changes: indices, terms, checksum chain and memberships. Returns its
+/// memberships, or `None` if a correct leader cannot have sent it or if it was corrupted in transit.
 fn checked(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
     let mut before = append.previous;
     if before.index.0 >= PLAUSIBLE_MAX || before.term > core.term {
@@ -334,8 +333,8 @@ fn checked(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> 
         if !is_next || !is_chained || entry.term() > core.term || core.is_too_large(&entry.payload) {
             return None;
         }
-        // Entries that are already in the log are only compared by id. After the first new entry all others are new as
-        // well, because it replaces everything at its index and after it.
+        // Entries that are already in the log are only compared by ID. All entries after the first new one are new as
+        // well, because that one replaces everything from its index on.
         is_new |= !core.log.holds(entry.id);
         if is_new {
             if !entry.is_intact() {

@@ -1,4 +1,4 @@
-//! How long a node may go without ticks while it has no work.
+//! Tick coalescing: how many ticks an idle node may defer.
 
 use crate::core::Core;
 use crate::leader::Leader;
@@ -7,12 +7,12 @@ use crate::progress::Mode;
 use crate::role::Role;
 
 impl Raft {
-    /// Number of the next ticks that will have no effect if no other input comes before them. The owner may hold these
-    /// back and deliver them together, before its next input or together with the tick after them. So an idle node need
-    /// not wake up for every tick.
+    /// Number of upcoming ticks that will have no effect unless another input arrives first. The driver may defer them
+    /// and deliver them together, before its next input or with the following tick, so that an idle node need not wake
+    /// up for every tick.
     pub fn spare_ticks(&self) -> u32 {
         let core = &self.core;
-        // All of these are tried again after some ticks.
+        // Each of these is retried after some ticks.
         let has_work = self.has_effects()
             || core.put_off.is_some()
             || core.making.is_some()
@@ -27,8 +27,8 @@ impl Raft {
             Role::Leader(leader) => leader.spare_ticks(core),
             // A sole voter becomes a candidate at the next tick.
             Role::Follower(_) if core.is_sole_voter() => 0,
-            // Ticks that were held back count even if the process was suspended meanwhile. They are few, so that the
-            // leader's messages can be read before the election timeout ends.
+            // Deferred ticks count even if the process was suspended in the meantime. Their number is capped, so that
+            // the leader's messages can be read before the election timeout expires.
             Role::Follower(follower) => follower.timer.spare_ticks().min(core.config.heartbeat_ticks),
             Role::Candidate(_) => 0,
         }

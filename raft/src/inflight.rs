@@ -14,7 +14,7 @@ pub(crate) struct Inflight {
 }
 
 impl Inflight {
-    /// Returns whether no further append may be sent. If the window is empty, an append of any size is allowed.
+    /// Returns whether the window is full. An empty window accepts an append of any size.
     pub(crate) fn is_full(&self, count_max: usize, bytes_max: usize) -> bool {
         !self.appends.is_empty() && (self.appends.len() >= count_max || self.bytes >= bytes_max)
     }

@@ -1,4 +1,4 @@
-//! Leading: proposals, acknowledgements, the commit rule, check-quorum and membership changes.
+//! Leader logic: proposals, acknowledgements, the commit rule, check-quorum and membership changes.
 
 use std::collections::BTreeMap;
 
@@ -34,12 +34,12 @@ pub(crate) struct Leader {
     pub(crate) transfer: Option<Transfer>,
     /// Sizes of the entries appended by this leader but not committed.
     uncommitted: Sizes,
-    /// Set when the leader must step down at the end of the turn, because no quorum answers or because it was removed.
+    /// Set when the leader must step down at the end of the step batch, because it has lost its quorum or was removed.
     is_over: bool,
 }
 
 impl Leader {
-    /// Begins a term. Appends the no-op (paper §8, R4) and first assumes that every peer has the whole log.
+    /// Starts a term. Appends the no-op (paper §8, R4) and initially assumes that every peer has the complete log.
     pub(crate) fn new(core: &mut Core) -> Leader {
         let mut leader = Leader {
             peers: BTreeMap::new(),
@@ -104,7 +104,7 @@ impl Leader {
         self.check_quorum(core);
     }
 
-    /// Refuses readers that could not be included in a round in time. They can safely ask again.
+    /// Rejects reads that timed out waiting for a heartbeat round. They are safe to retry.
     fn tick_reads(&mut self, core: &mut Core) {
         let late = self
             .reads
@@ -112,7 +112,7 @@ impl Leader {
         answer_readers(core, late, Err(Refusal::TermNotCommitted));
     }
 
-    /// Steps down if no quorum has answered within an election timeout. Another node may already be the leader, and
+    /// Steps down if no quorum has responded within an election timeout. Another node may already be the leader, and
     /// clients should not wait for this one (thesis §6.2).
     fn check_quorum(&mut self, core: &Core) {
         let is_heard = |id: NodeId| {
@@ -126,7 +126,7 @@ impl Leader {
         }
     }
 
-    /// Sends a heartbeat. It prevents elections, announces the commit index, and confirms leadership for readers.
+    /// Sends a heartbeat. It prevents elections, announces the commit index, and confirms leadership for pending reads.
     fn heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
@@ -150,7 +150,7 @@ impl Leader {
 
     // --- proposals ----------------------------------------------------------------------------
 
-    /// Appends the proposals that can be accepted. Refusals are sent to `from`, or reported to local clients.
+    /// Appends the proposals that can be accepted. Rejections are sent to `from`, or reported to local clients.
     pub(crate) fn propose(&mut self, core: &mut Core, proposals: Vec<Proposal>, from: Option<NodeId>) {
         let ample = self.space_refusal(core, false);
         let scarce = self.space_refusal(core, true);
@@ -190,14 +190,13 @@ impl Leader {
             return space;
         }
         let bytes = self.uncommitted.bytes() + proposal.payload.len() + Entry::OVERHEAD_BYTES;
-        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest ones might have to wait for
-        // ever.
+        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest ones could starve.
         let is_over = bytes > core.config.uncommitted_bytes_max && !self.uncommitted.is_empty();
         is_over.then_some(Refusal::Overloaded)
     }
 
-    /// Returns the reason if there is not enough disk space for another entry, on this node or on too many members. In
-    /// the latter case the entry could not be committed, so it is refused before it is appended.
+    /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
+    /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
     fn space_refusal(&self, core: &Core, essential: bool) -> Option<Refusal> {
         let takes = |space: Space| match space {
             Space::Ample => true,
@@ -252,7 +251,7 @@ impl Leader {
         self.space_refusal(core, true)
     }
 
-    /// Appends a configuration, which is in force at once.
+    /// Appends a configuration, which takes effect immediately.
     fn adopt(&mut self, core: &mut Core, next: Configuration) -> EntryId {
         let id = self.append(core, EntryKind::Configuration, next.encode());
         core.adopt(id.index, next);
@@ -260,7 +259,7 @@ impl Leader {
         id
     }
 
-    /// Makes changes that need no request: ends a joint configuration, and promotes a learner that has caught up.
+    /// Performs automatic membership changes: leaves a joint configuration, and promotes a learner that has caught up.
     fn advance_membership(&mut self, core: &mut Core) {
         if !self.is_noop_committed(core) || core.memberships.index() > core.committed {
             return;
@@ -298,8 +297,8 @@ impl Leader {
 
     // --- acknowledgements ---------------------------------------------------------------------
 
-    /// Updates what is known about a member from the sender data of any message. Only replies prove that the member has
-    /// received this leader's messages.
+    /// Updates a member's progress from the sender data of any message. Only replies prove that the member has received
+    /// this leader's messages.
     pub(crate) fn observe(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
         let target = self.is_noop_committed(core).then_some(core.log.last().index);
         let Some(peer) = self.peers.get_mut(&sender.id) else {
@@ -330,7 +329,7 @@ impl Leader {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
-                // The next heartbeat asks again, or in snapshot mode the next query. An earlier retry is useless,
+                // The next heartbeat retries, or in snapshot mode the next progress query. An earlier retry is useless,
                 // because free space does not change that fast.
                 if matches!(peer.mode, Mode::Snapshot(_)) {
                     return;
@@ -372,8 +371,8 @@ impl Leader {
         self.maybe_commit(core);
     }
 
-    /// Tells a suspect peer that its suspicion is cleared, after its log again contains everything that it can have
-    /// acknowledged. Repeated until its messages confirm it.
+    /// Notifies a suspect peer that it is no longer suspect, once its log again contains everything it could have
+    /// acknowledged. Repeated until the peer's messages confirm it.
     fn maybe_clear(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
@@ -421,8 +420,8 @@ impl Leader {
             self.on_noop_committed(core);
         }
         if core.memberships.index() <= core.committed && !core.is_voter() {
-            // The leader itself was removed, and this change is committed (thesis §4.2.2). The others are told in this
-            // turn's messages.
+            // The leader's own removal is committed (thesis §4.2.2). The messages of this step batch notify the other
+            // members.
             self.is_over = true;
         }
     }
@@ -458,14 +457,15 @@ impl Leader {
         self.retry_transfer(from);
     }
 
-    /// Adds a reader. It waits until the no-op is committed (thesis §6.4) and a quorum has answered a later heartbeat.
+    /// Queues a read. It waits until the no-op is committed (thesis §6.4) and a quorum has acknowledged a later
+    /// heartbeat.
     pub(crate) fn read(&mut self, core: &mut Core, reader: Reader) {
         if let Err(refusal) = self.reads.add(reader, core.now, core.config.readers_max) {
             answer_readers(core, vec![reader], Err(refusal));
         }
     }
 
-    /// Handles a follower's request for its readers.
+    /// Handles a read index request from a follower.
     pub(crate) fn on_read_index(&mut self, core: &mut Core, from: NodeId, boot: Boot, ids: Vec<ReadId>) {
         let mut refused = Vec::new();
         for id in ids {
@@ -520,9 +520,9 @@ impl Leader {
         }
     }
 
-    // --- the end of a turn, and of a leadership -----------------------------------------------
+    // --- end of a step batch, and stepping down -----------------------------------------------
 
-    /// Does everything that follows from the inputs of a turn, once for all of them.
+    /// Performs the follow-up work for all inputs of a step batch, once per batch.
     pub(crate) fn finish(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);
@@ -530,7 +530,7 @@ impl Leader {
         self.replicate(core);
     }
 
-    /// Steps down. Readers of other nodes are refused; the readers of this node wait for the next leader.
+    /// Steps down. Forwarded reads are rejected; local reads wait for the next leader.
     pub(crate) fn resign(mut self, core: &mut Core, leader: Option<NodeId>) {
         let refusal = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
         let (own, others) = self
@@ -546,7 +546,7 @@ impl Leader {
     }
 }
 
-/// Answers readers: those of this node directly, all others with one message per node and boot.
+/// Responds to reads: local ones directly, forwarded ones with one message per node and boot.
 fn answer_readers(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {

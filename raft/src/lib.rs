@@ -1,11 +1,11 @@
-//! The raft consensus algorithm as a plain value, without any I/O.
+//! The Raft consensus algorithm as a deterministic state machine, without any I/O.
 //!
-//! [`Raft`] is stepped: [`Raft::step`] takes one [`Input`], [`Raft::take_effects`] gives the [`Effects`] that the owner
-//! must carry out. There is no clock, disk, socket, thread or log output in this crate and no map with a random order.
-//! The only randomness is a seeded generator for election timeouts. So the same inputs and seed always give the same
-//! effects.
+//! The driver steps [`Raft`]: [`Raft::step`] takes one [`Input`], and [`Raft::take_effects`] returns the [`Effects`]
+//! that the driver must perform. This crate has no clock, disk, socket, thread or logging, and no map with a random
+//! iteration order. The only randomness is a seeded generator for election timeouts, so the same inputs and seed always
+//! produce the same effects.
 //!
-//! This page is the contract: it should be enough to write another owner ("driver").
+//! This page is the contract: it should be enough to write another driver.
 //!
 //! # A turn
 //!
@@ -17,128 +17,126 @@
 //! }
 //! ```
 //!
-//! Stepping several inputs before taking the effects is what makes batches: proposals of one turn share
-//! an append and a sync, readers share a heartbeat round. Ticks and peer messages should not wait behind
-//! proposals. An idle owner may hold back [`Raft::spare_ticks`]. [`Raft::has_effects`] is true after every step until the effects are taken; the effects
-//! may be empty.
+//! The inputs stepped before the effects are taken form a *step batch*: its proposals share one append and one sync,
+//! and its reads share one heartbeat round. Ticks and peer messages should not queue behind proposals. An idle driver
+//! may defer [`Raft::spare_ticks`] ticks. [`Raft::has_effects`] is true after every step until the effects are taken;
+//! the effects may be empty.
 //!
 //! # What the owner does with effects
 //!
-//! | field | what to do | answer |
+//! | field | action | response |
 //! |---|---|---|
-//! | `send` | put on the wire now; may be lost, doubled or reordered | [`Input::Unreachable`] when a connection broke |
-//! | `persist` | write, in token order, never skipping one; several may be folded into one sync. Then release `then_send` | [`Input::Persisted`] |
+//! | `send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
+//! | `persist` | write in token order, never skipping one; several may share one sync. Then send `then_send` | [`Input::Persisted`] |
 //! | `load` | read from disk, in any order, on any thread | [`Input::Loaded`], always exactly one |
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
 //! | `reads` | serve once that index is applied | - |
-//! | `outcomes` | tell proposers what was refused, and where the rest was appended | - |
-//! | `snapshot` | make one, or install the one received. If `apply` is there too, it comes first | [`Input::SnapshotMade`], [`Input::Installed`] |
-//! | `role`, `configuration` | tell whoever cares; dial the members | - |
+//! | `outcomes` | report rejections, and the positions of appended entries, to the proposers | - |
+//! | `snapshot` | create one, or install the one received. If `apply` is set too, it comes first | [`Input::SnapshotMade`], [`Input::Installed`] |
+//! | `role`, `configuration` | notify observers; connect to the members | - |
 //!
 //! # Ordering rules
 //!
-//! 1. *Messages in [`Persist::then_send`] leave after the write is durable, never before, and only if it is.* Votes,
-//!    vote requests, acknowledgements and everything that first speaks in a new term are sent there; no other rule
-//!    about "sync before answer" is needed (R1, R2).
-//! 2. Writes become durable in token order; [`Input::Persisted`] confirms its token *and all before*.
-//!    Folding is allowed: the final state of several writes may be written at once, if the messages of
-//!    all of them then leave in order.
+//! 1. *Messages in [`Persist::then_send`] are sent only after the write is durable.* These are votes, vote requests,
+//!    acknowledgements and the first messages of a new term; no other "sync before reply" rule is needed (R1, R2).
+//! 2. Writes become durable in token order; [`Input::Persisted`] confirms its token *and all earlier ones*. Writes may
+//!    be coalesced: the final state of several writes may be written in one operation, if all their messages are then
+//!    sent in order.
 //! 3. A [`Persist`] with nothing but `then_send` needs no sync of its own: it only waits for the
 //!    earlier ones.
-//! 4. A changed term or vote must be durable wherever recovery looks for it before `then_send` leaves.
-//!    `hard_state` comes along with entries too, then only `commit` is new, and that may be lost.
-//! 5. Inputs are fed in the order in which they happened to the owner. `Applied`, `Loaded`,
-//!    `SnapshotMade` and `Installed` may come late; what no longer fits is ignored.
-//! 6. A failed write is final: feed nothing further, start anew from the disk. There is no input for it.
-//! 7. After a crash everything comes from [`Recovered`]: an index may be given out to be applied again
-//!    if it is above `Recovered::applied`, so that must be stored together with its effects (R16).
-//! 8. A snapshot made by the owner must carry [`Raft::configuration_at`] its last index.
-//! 9. [`Input::Compact`] only for what the state machine holds *durably*.
-//! 10. The file of a snapshot whose last piece was confirmed stays until its [`Input::Installed`], even
-//!     when a snapshot of this node's own making is finished meanwhile.
-//! 11. Whoever finds, when the last piece is there, that the file is not what its [`SnapshotMeta`] says,
-//!     feeds [`Input::SnapshotRefused`] before that piece's [`Input::Persisted`], and takes the
-//!     [`SnapshotReply`] for it out of `then_send`: the one message that may stay behind (R15).
+//! 4. A changed term or vote must be durable wherever recovery looks for it before `then_send` is sent. `hard_state`
+//!    also accompanies entries; then only `commit` is new, and losing it is harmless.
+//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `Loaded`, `SnapshotMade` and
+//!    `Installed` may arrive late; stale ones are ignored.
+//! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
+//! 7. After a crash all state comes from [`Recovered`]: entries above `Recovered::applied` may be applied again, so
+//!    that index must be stored atomically with the effects of its entries (R16).
+//! 8. A snapshot created by the driver must carry [`Raft::configuration_at`] its last index.
+//! 9. Pass [`Input::Compact`] only for entries that are *durable* in the state machine.
+//! 10. The file of a snapshot whose last chunk was confirmed must be kept until its [`Input::Installed`], even if a
+//!     local snapshot is completed in the meantime.
+//! 11. If the file does not match its [`SnapshotMeta`] after the last chunk, the driver passes
+//!     [`Input::SnapshotRefused`] before that chunk's [`Input::Persisted`], and removes the chunk's [`SnapshotReply`]
+//!     from `then_send`. This is the only message that may be withheld (R15).
 //!
 //! # What the core promises
 //!
 //! - Entries in `apply` are committed and durable on this node (min(commit, durable)), contiguous, each
 //!   exactly once per run, within [`Config::unapplied_bytes_max`] of unconfirmed bytes.
-//! - A [`Refusal`] is definite: the proposal is in no log and never will be. The reverse is not known:
-//!   an appended proposal may be truncated, and a forwarded one may be lost on the way; its proposer
-//!   learns its fate only from the state machine. Forwarded proposals that were appended are not
-//!   reported; refusals of them come back as outcomes.
-//! - Every reader gets exactly one [`ReadOutcome`]. The index is at least the commit index of the whole
-//!   cluster at the moment of asking. Without an answer for two election timeouts it is
-//!   [`Refusal::NoLeader`]; a leader that steps down asks its successor for the readers it has left.
-//! - No message, however odd, panics: broken ones are dropped. Own broken invariants, and owners that
-//!   break the rules above, do panic, in release builds too.
+//! - A [`Refusal`] is definitive: the proposal is in no log and never will be. The converse does not apply: an appended
+//!   proposal may be truncated, and a forwarded one may be lost in transit; the proposer learns the result only from
+//!   the state machine. Forwarded proposals that were appended are not reported; their rejections are returned as
+//!   outcomes.
+//! - Every read gets exactly one [`ReadOutcome`]. The index is at least the cluster's commit index at the time of the
+//!   request. After two election timeouts without a reply, the outcome is [`Refusal::NoLeader`]; a leader that steps
+//!   down forwards its pending local reads to its successor.
+//! - No message causes a panic: malformed ones are dropped. Violated internal invariants, and drivers that break the
+//!   rules above, do cause a panic, in release builds too.
 //!
 //! # What the owner must not do
 //!
-//! - Use a [`ProposalId`] or a [`ReadId`] twice, *also not in another boot or incarnation* of the node and not for
-//!   another attempt of the same command: answers from elsewhere are matched by them, may arrive late or twice, and may
-//!   have been meant for an earlier incarnation or boot of this node id. (Boot number in the upper bits, below them a
-//!   start that is drawn from the incarnation.)
-//! - Feed messages of peers that are not authenticated. The core relies on the [`Sender`] of a message.
+//! - Use a [`ProposalId`] or a [`ReadId`] twice, *even in another boot or incarnation* of the node or for a retry of
+//!   the same command. Replies are matched by these IDs, may arrive late or twice, and may be meant for an earlier
+//!   incarnation or boot of this node ID. (Put the boot number in the upper bits, and below it a counter whose initial
+//!   value is derived from the incarnation.)
+//! - Pass in messages from unauthenticated peers. The core trusts the [`Sender`] of a message.
 //!
 //! # Disk space
 //!
-//! A leader whose own disk is low, or that has no quorum with room, refuses all but essential proposals
-//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`Space::Critical`] it refuses those too.
-//! The first time its own disk gets low it hands leadership to a member with room, if there is one.
-//! A follower cannot tell what is essential. Low on space it takes appends of no-ops, memberships, or at
-//! most 64 KiB (deletes and trims are small; what else slips through is bounded by the reserve), and the
-//! leader cuts its appends to that size; at `Critical` it takes none ([`AppendReply::NoSpace`]). Term
-//! and vote are always written. A member low on space is neither promoted nor a target of a transfer,
-//! and at `Critical` it does not campaign.
+//! A leader that is low on disk space, or has no quorum with free space, rejects all but essential proposals
+//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`Space::Critical`] it rejects those too. The first time
+//! its own disk runs low, it transfers leadership to a member with free space, if there is one. A follower cannot know
+//! which entries are essential. When low on space, it accepts appends of no-ops, memberships, or at most 64 KiB
+//! (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits its appends to
+//! that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always written. A member that
+//! is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it does not campaign.
 //!
 //! # Suspicion
 //!
-//! A node that may have lost what it had acknowledged starts with [`Recovered::suspicion`] and says so
-//! in every [`Sender`]. It then does not vote, campaign, or get promoted; leaders set its match to 0,
-//! count neither its acks nor its echoes, and ignore replies of its earlier boots. Once a leader that has
-//! committed its own no-op sees it durable up to the leader's last index (as of the later of that commit
-//! and the moment it learned of the suspicion), it sends [`Body::Cleared`]; the node makes that durable
-//! ([`Persist::clear_suspicion`]) and counts again (R43, R51).
+//! A node that may have lost acknowledged entries is *suspect*: it starts with [`Recovered::suspicion`] and reports
+//! this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0, count
+//! neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a leader
+//! that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit or of
+//! learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
+//! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51).
 //!
-//! A disk may also end cleanly before what was acknowledged. Each heartbeat names what its receiver has
-//! acknowledged in this term ([`Held`]); a node that lacks it makes itself a suspect
-//! ([`Persist::raise_suspicion`]; R53).
+//! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
+//! the last entry that its receiver has acknowledged in this term ([`Held`]); a node that is missing this entry marks
+//! itself as suspect ([`Persist::raise_suspicion`]; R53).
 //!
 //! # Members that are behind
 //!
-//! A leader cuts its log ([`Input::Compact`]) only as far as members that answer have it, or will have it
-//! from the snapshot that they are taking, however long that lasts (R55). [`Input::KeepMax`] bounds the
-//! bytes that are kept so; on a disk that is low on space nothing is.
+//! A leader compacts its log ([`Input::Compact`]) only as far as responsive members have it, or will have it from the
+//! snapshot that they are receiving, however long that takes (R55). [`Input::KeepMax`] limits the bytes retained this
+//! way; nothing is retained on a disk that is low on space.
 //!
 //! # Words
 //!
-//! - *last, durable, committed, applied*: end of the log in memory; end of what a crash leaves; end of
-//!   what no leader can take back; end of what the state machine has confirmed.
-//!   applied <= min(committed, durable), and both <= last.
+//! - *last, durable, committed, applied*: the last index in memory; that survives a crash; that no leader can
+//!   overwrite; that the state machine has confirmed. applied <= min(committed, durable), and both <= last.
 //! - *base*: the entry that the log starts after.
-//! - *match, next*: up to where a peer's log is known to equal the leader's, durably; what to send next.
+//! - *match, next*: the index up to which a peer's log is known to durably match the leader's; the next index to send.
 //! - *promise*: term and vote, which must survive a crash.
-//! - *round*: a numbered heartbeat of a leader; also, for a learner, a stretch of catching up.
-//! - *incarnation, boot*: a random number that a node chooses when its data folder is created; the number of its start.
+//! - *round*: a numbered heartbeat of a leader; for a learner, also one phase of catching up.
+//! - *incarnation, boot*: a random number that a node chooses when its data directory is created; a counter of its
+//!   starts.
 //!
 //! # What it follows
 //!
-//! | what | where | source |
+//! | topic | modules | source |
 //! |---|---|---|
 //! | terms, roles, dispatch | `node`, `role` | paper §5.1 |
 //! | elections, pre-vote | `candidate`, `follower` | paper §5.2, §5.4.1; thesis §9.6 |
 //! | leader stickiness, check-quorum | `follower`, `leader` | thesis §4.2.3, §6.2 |
 //! | replication, pipelining | `replication`, `progress`, `inflight` | paper §5.3; thesis §10.2 |
-//! | own disk in parallel | `writes`, `core` | thesis §10.2.1 |
+//! | leader writes to its disk in parallel | `writes`, `core` | thesis §10.2.1 |
 //! | commit rule | `leader` | paper §5.4.2 |
 //! | membership, learners | `membership`, `leader`, `quorum` | thesis §4.1-4.3 |
 //! | transfer | `transfer` | thesis §3.10 |
 //! | snapshots, compaction | `send`, `receive`, `log` | paper §7; thesis §5 |
-//! | losses that the disk does not tell | `suspicion`, `conflict` | ours |
+//! | silent data loss | `suspicion`, `conflict` | this crate |
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
-//! | ticks without effect | `idle` | ours |
+//! | tick coalescing | `idle` | this crate |
 //!
 //! # Seeded bugs
 //!

@@ -1,4 +1,4 @@
-//! The log as the core sees it: where it starts, which terms it has, and its newest entries.
+//! The core's view of the log: its base, its terms, and its newest entries.
 //!
 //! ```text
 //!   base          first cached        durable           last
@@ -29,19 +29,19 @@ pub(crate) struct Log {
     /// Checksum of the last entry, which the next entry includes.
     last_checksum: Checksum,
     /// Last index known to be on disk with its current term. durable <= last. It only decreases when the log is
-    /// truncated or restarted after a snapshot.
+    /// truncated or reset after a snapshot.
     durable: Index,
     /// The newest entries, contiguous up to `last`. Contains at least all that are not durable.
     cache: VecDeque<Entry>,
-    /// Sum of their sizes by [`Entry::size_bytes`].
+    /// Total size of the cached entries, by [`Entry::size_bytes`].
     cache_bytes: usize,
     /// Approximate sizes of all parts of the log, for compaction.
     sizes: SizeMarks,
 }
 
 impl Log {
-    /// The log found on disk, all of it durable. `retained_bytes` is the maximum size that an earlier run has kept, and
-    /// serves as an estimate if the size of these entries is not known.
+    /// Creates the log from the recovered state, all of which is durable. `retained_bytes` is the maximum size that an
+    /// earlier run retained, and serves as an estimate if the size of the entries is unknown.
     pub(crate) fn new(recovered: &Recovered, retained_bytes: usize) -> Log {
         let base = recovered.base;
         let last = recovered.last;
@@ -111,7 +111,7 @@ impl Log {
         if index == self.base.id.index {
             return Some(self.base.id.term);
         }
-        // Most calls concern the newest run.
+        // Most lookups hit the newest run.
         if let Some((first, term)) = self.runs.back()
             && *first <= index
         {
@@ -128,8 +128,8 @@ impl Log {
     }
 
     /// The last entry at or before `asked.index` whose term is not higher than `asked.term`, but not before the base.
-    /// This is the last point up to which this log and one with the entry `asked` can be equal. With it the leader can
-    /// skip whole terms at once (paper §5.3, end).
+    /// This is the last point at which this log can match a log that contains `asked`. It lets the leader skip entire
+    /// terms when backtracking (paper §5.3, end).
     pub(crate) fn agreeable(&self, asked: EntryId) -> EntryId {
         let mut index = asked.index.min(self.last.index);
         for (first, term) in self.runs.iter().rev() {
@@ -218,7 +218,8 @@ impl Log {
         self.sizes.truncate_from(from);
     }
 
-    /// Restarts the log after a snapshot. `durable` is the index up to which the previous log can still be relied on.
+    /// Resets the log to start after a snapshot. `durable` is the index up to which the previous log can still be
+    /// relied on.
     pub(crate) fn reset(&mut self, base: LogBase, durable: Index) {
         self.base = base;
         self.last = base.id;
@@ -230,7 +231,7 @@ impl Log {
         self.sizes.reset(base.id.index);
     }
 
-    /// All entries up to `index` are on disk with their current terms.
+    /// Records that all entries up to `index` are on disk with their current terms.
     pub(crate) fn persisted(&mut self, index: Index) {
         assert!(
             index <= self.last.index,
@@ -272,7 +273,7 @@ impl Log {
         self.sizes.compact_to(index);
     }
 
-    /// Index at which to cut the log so that about `retained_bytes` remain before `limit`.
+    /// Index up to which to compact so that about `retained_bytes` remain before `limit`.
     pub(crate) fn cut_before(&self, limit: Index, retained_bytes: usize) -> Index {
         self.sizes
             .cut_before(limit.min(self.last.index), self.last.index, retained_bytes)
@@ -285,7 +286,7 @@ impl Log {
         self.sizes.cut_before(self.last.index, self.last.index, bytes)
     }
 
-    /// Removes the oldest entries from memory, beyond the limit and if they are on disk.
+    /// Evicts the oldest durable entries until the cache is within its limit.
     pub(crate) fn evict(&mut self, cache_bytes_max: usize) {
         while self.cache_bytes > cache_bytes_max
             && self
@@ -297,7 +298,7 @@ impl Log {
         }
     }
 
-    /// Removes entries up to `index` from memory if they are on disk.
+    /// Evicts durable entries up to `index` from the cache.
     pub(crate) fn forget(&mut self, index: Index) {
         let end = index.min(self.durable);
         while self.cache.front().is_some_and(|entry| entry.index() <= end) {
@@ -352,8 +353,8 @@ impl Log {
     }
 }
 
-/// Number of marks per `retained_bytes`. Positions between two marks are interpolated, so a cut is accurate to about a
-/// hundredth of that size.
+/// Number of marks per `retained_bytes`. Positions between two marks are interpolated, so a compaction is accurate to
+/// about 1% of that size.
 const MARKS_PER_WINDOW: u64 = 128;
 
 /// Approximate size of the log up to each index.
@@ -377,7 +378,7 @@ impl SizeMarks {
         }
     }
 
-    /// Adds entries that were found on disk: the log has `bytes` up to `last`.
+    /// Accounts for recovered entries: the log has `bytes` up to `last`.
     fn reach(&mut self, last: Index, bytes: u64) {
         if self.marks.back().is_some_and(|mark| mark.0 < last) {
             self.total = self.total.max(bytes);
@@ -400,7 +401,7 @@ impl SizeMarks {
         while self.marks.len() > 1 && self.marks.back().is_some_and(|mark| mark.0 >= from) {
             self.marks.pop_back();
         }
-        // The size between the last mark and the cut is lost, which is less than one step.
+        // The size between the last mark and the truncation point is lost, which is less than one step.
         self.total = self.marks.back().map_or(0, |mark| mark.1);
     }
 

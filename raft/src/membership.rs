@@ -10,26 +10,26 @@ use crate::types::{Incarnation, Index, NodeId};
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
-    /// Id of the member.
+    /// ID of the member.
     pub id: NodeId,
-    /// Its incarnation. Messages of another incarnation are not from this member.
+    /// The member's incarnation. Messages from another incarnation are not from this member.
     pub incarnation: Incarnation,
-    /// `host:port` of its peer port.
+    /// The member's peer address, as `host:port`.
     pub address: String,
 }
 
 /// A membership. If `outgoing` is not empty it is joint, and decisions need a majority in both sets of voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Configuration {
-    /// All members by id: voters of both sets, and learners.
+    /// All members by ID: voters of both sets, and learners.
     pub members: BTreeMap<NodeId, Member>,
-    /// Ids of the voters; in a joint configuration, of the incoming ones.
+    /// IDs of the voters; in a joint configuration, of the incoming ones.
     pub voters: BTreeSet<NodeId>,
-    /// Ids of the outgoing voters; empty if the configuration is not joint.
+    /// IDs of the outgoing voters; empty if the configuration is not joint.
     pub outgoing: BTreeSet<NodeId>,
 }
 
-/// A requested change.
+/// A requested membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Adds a learner, which the leader promotes after it has caught up. If the member already exists with the same
@@ -45,7 +45,7 @@ pub enum Change {
 /// Reason why bytes cannot be decoded as a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
-    /// The bytes end too early.
+    /// The input is truncated.
     #[error("the configuration is truncated")]
     Short,
     /// The configuration was written by a newer version.
@@ -56,9 +56,9 @@ pub enum ConfigurationError {
     Malformed,
 }
 
-/// Maximum number of members. A change beyond it is refused as too large.
+/// Maximum number of members. A change that exceeds it is rejected as too large.
 pub const MEMBERS_MAX: usize = 64;
-/// Maximum length of an address in bytes. A change beyond it is refused as too large.
+/// Maximum length of an address in bytes. A change that exceeds it is rejected as too large.
 pub const ADDRESS_BYTES_MAX: usize = 512;
 
 const VERSION: u8 = 1;
@@ -96,8 +96,8 @@ impl Configuration {
         self.members.get(&id).map(|member| member.incarnation)
     }
 
-    /// Returns whether the configuration has a voter and can be encoded by [`Configuration::encode`]. This holds for
-    /// all configurations made by correct nodes, but not necessarily for received ones.
+    /// Returns whether the configuration has a voter and can be encoded by [`Configuration::encode`]. This is true of
+    /// all configurations created by correct nodes, but not necessarily of received ones.
     pub(crate) fn is_sound(&self) -> bool {
         let is_known = |id: &NodeId| self.members.contains_key(id);
         let is_filed = |(id, member): (&NodeId, &Member)| {
@@ -297,7 +297,7 @@ impl<'a> Reader<'a> {
         self.array().map(u64::from_le_bytes)
     }
 
-    /// Reads a member and adds it to the sets of voters. Ids must ascend, so that equal configurations have equal
+    /// Reads a member and adds it to the sets of voters. IDs must ascend, so that equal configurations have equal
     /// bytes.
     fn member(&mut self, into: &mut Configuration) -> Result<Member, ConfigurationError> {
         let id = NodeId(self.u64()?);
@@ -323,10 +323,10 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// All memberships in the log: the one in force at its base and all later ones.
+/// All memberships in the log: the one in effect at its base and all later ones.
 ///
-/// A configuration is in force as soon as it is appended (thesis §4.1), so the last one of these applies. If its entry
-/// is truncated, the previous one is in force again (R5).
+/// A configuration takes effect as soon as it is appended (thesis §4.1), so the last one applies. If its entry is
+/// truncated, the previous one takes effect again (R5).
 #[derive(Clone, Debug)]
 pub(crate) struct Memberships {
     /// Index and configuration, ascending by index. Never empty; the first one is at or before the base of the log.
@@ -348,17 +348,17 @@ impl Memberships {
         Memberships { history }
     }
 
-    /// The membership in force.
+    /// The current membership.
     pub(crate) fn current(&self) -> &Configuration {
         &self.history[self.history.len() - 1].1
     }
 
-    /// Index of the entry with the membership in force.
+    /// Index of the entry that contains the current membership.
     pub(crate) fn index(&self) -> Index {
         self.history[self.history.len() - 1].0
     }
 
-    /// The membership in force at `index`; `None` before the base of the log.
+    /// The membership in effect at `index`; `None` before the base of the log.
     pub(crate) fn at(&self, index: Index) -> Option<&Configuration> {
         self.history
             .iter()
@@ -376,7 +376,7 @@ impl Memberships {
         self.history.push((index, configuration));
     }
 
-    /// Removes memberships from the index `from` on. Returns whether the membership in force has changed.
+    /// Removes memberships from the index `from` on. Returns whether the current membership has changed.
     pub(crate) fn truncate_from(&mut self, from: Index) -> bool {
         let before = self.history.len();
         self.history.retain(|(index, _)| *index < from);
@@ -397,7 +397,7 @@ impl Memberships {
         self.history.drain(..kept);
     }
 
-    /// Called after the log was restarted with a snapshot.
+    /// Called after the log was reset to a snapshot.
     pub(crate) fn reset(&mut self, base: Index, configuration: Configuration) {
         self.history = vec![(base, configuration)];
     }

@@ -1,4 +1,4 @@
-//! Messages between nodes. They are plain values, which the owner encodes and sends.
+//! Messages between nodes. They are plain values, which the driver encodes and sends.
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use crate::error::Refusal;
 use crate::membership::Configuration;
 use crate::types::{Boot, Checksum, EntryId, Incarnation, Index, NodeId, ProposalId, ReadId, Space, Term};
 
-/// A message between two members, with who sent it and in which term.
+/// A message between two members, with its sender and term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// The sender and its current state.
@@ -15,7 +15,7 @@ pub struct Message {
     /// The sender's term. Pre-vote requests and granted pre-votes contain the requested term in the body instead, so
     /// that a pre-vote never raises the receiver's term (thesis §9.6).
     pub term: Term,
-    /// The content.
+    /// The message body.
     pub body: Body,
 }
 
@@ -23,11 +23,11 @@ pub struct Message {
 /// node can be recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sender {
-    /// Node id.
+    /// Node ID.
     pub id: NodeId,
-    /// Its incarnation. A node that returns after losing its data has another one.
+    /// The sender's incarnation. A node that rejoins after losing its data has a new one.
     pub incarnation: Incarnation,
-    /// Number of its start. Replies of earlier boots are ignored.
+    /// The sender's boot number. Replies from earlier boots are ignored.
     pub boot: Boot,
     /// Set while the sender is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
     /// number at which this began. Its acknowledgements, votes and heartbeat replies do not count.
@@ -41,23 +41,23 @@ pub struct Sender {
 pub enum Body {
     /// Asks whether the receiver would vote for the sender. Does not change the receiver.
     PreVote(VoteRequest),
-    /// Answer to [`Body::PreVote`].
+    /// Reply to [`Body::PreVote`].
     PreVoteReply(VoteReply),
     /// Requests a vote.
     Vote(VoteRequest),
-    /// Answer to [`Body::Vote`]. A granted vote is sent after it is durable.
+    /// Reply to [`Body::Vote`]. A granted vote is sent after it is durable.
     VoteReply(VoteReply),
-    /// Entries of the log. Without entries, it announces the commit index or compares the logs.
+    /// Log entries. Without entries, it announces the commit index or probes the follower's log.
     Append(Append),
-    /// Answer to [`Body::Append`]. An acknowledgement is sent after the entries are durable.
+    /// Reply to [`Body::Append`]. An acknowledgement is sent after the entries are durable.
     AppendReply(AppendReply),
     /// Sent regularly by the leader. Also used for read requests and check-quorum.
     Heartbeat(Heartbeat),
-    /// Answer to [`Body::Heartbeat`].
+    /// Reply to [`Body::Heartbeat`].
     HeartbeatReply(HeartbeatReply),
-    /// A piece of a snapshot.
+    /// A snapshot chunk.
     Snapshot(SnapshotChunk),
-    /// Answer to [`Body::Snapshot`]. Sent after the piece was written; for the last one, after the file was synced.
+    /// Reply to [`Body::Snapshot`]. Sent after the chunk was written; for the last one, after the file was synced.
     SnapshotReply(SnapshotReply),
     /// Proposals forwarded to the leader.
     Forward(Vec<Proposal>),
@@ -65,11 +65,11 @@ pub enum Body {
     ForwardReply(Vec<ProposalOutcome>),
     /// A follower's request for an index at which a read is linearizable (thesis §6.4).
     ReadIndex(Vec<ReadId>),
-    /// Answer to [`Body::ReadIndex`].
+    /// Reply to [`Body::ReadIndex`].
     ReadIndexReply(ReadIndexReply),
-    /// Tells the receiver to start an election at once, because leadership is transferred to it (thesis §3.10).
+    /// Instructs the target of a leadership transfer to start an election immediately (thesis §3.10).
     TimeoutNow,
-    /// Clears the receiver's suspicion, because its log again contains everything that it can have acknowledged.
+    /// Clears the receiver's suspect state, because its log again contains everything it could have acknowledged.
     Cleared(Cleared),
 }
 
@@ -85,10 +85,10 @@ pub struct VoteRequest {
     pub transfer: bool,
 }
 
-/// The answer to a [`VoteRequest`].
+/// The reply to a [`VoteRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoteReply {
-    /// The term of the request. Identifies answers to earlier requests.
+    /// The term of the request. Used to detect stale replies.
     pub term: Term,
     /// Whether the vote is granted.
     pub granted: bool,
@@ -105,23 +105,23 @@ pub struct Append {
     pub commit: Index,
 }
 
-/// The answer to an [`Append`].
+/// The reply to an [`Append`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendReply {
-    /// The follower's log equals the leader's up to an index, and this part is durable.
+    /// The follower's log matches the leader's up to an index, and this part is durable.
     Accepted {
-        /// The index up to which the logs are equal.
+        /// The index up to which the logs match.
         matched: Index,
     },
     /// The follower's log does not contain the entry before the appended ones.
     Rejected {
         /// `previous.index` of the rejected append, to identify it.
         asked: Index,
-        /// Entry at which to try next. The logs can be equal at most up to it: it is the follower's last entry, or the
+        /// Entry at which to probe next. The logs can match at most up to it: it is the follower's last entry, or the
         /// last one whose term is not higher than the requested one. The term is the follower's.
         hint: EntryId,
     },
-    /// The follower's disk has no room for these entries.
+    /// The follower has no disk space for these entries.
     NoSpace,
 }
 
@@ -135,13 +135,13 @@ pub struct Heartbeat {
     pub round: u64,
     /// The last entry that the receiver has acknowledged to this leader, if any.
     pub held: Option<Held>,
-    /// Every member has acknowledged the log up to this index; 0 if not known. The receiver need not keep these entries
-    /// for others, should it become the leader.
+    /// Every member has acknowledged the log up to this index; 0 if unknown. If the receiver becomes the leader, it
+    /// need not retain these entries for other members.
     pub everywhere: Index,
 }
 
-/// An entry that a member has acknowledged to the leader of this term, in the current or an earlier boot. During that
-/// term nothing may remove it, so a member that lacks it has lost a part of its data.
+/// An entry that a member has acknowledged to the leader of this term, in the current or an earlier boot. Nothing may
+/// remove it during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Held {
     /// The incarnation that has acknowledged it.
@@ -150,10 +150,10 @@ pub struct Held {
     pub entry: EntryId,
 }
 
-/// The answer to a [`Heartbeat`].
+/// The reply to a [`Heartbeat`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeartbeatReply {
-    /// Number of the answered heartbeat.
+    /// Round number of the acknowledged heartbeat.
     pub round: u64,
     /// The follower's last durable index. It restarts a replication whose last message was lost.
     pub durable: Index,
@@ -166,7 +166,7 @@ pub struct SnapshotMeta {
     pub last: EntryId,
     /// Checksum of that entry, with which the following log continues.
     pub checksum: Checksum,
-    /// The membership in force at `last`.
+    /// The membership in effect at `last`.
     pub configuration: Configuration,
     /// Size of the file in bytes.
     pub size_bytes: u64,
@@ -174,15 +174,15 @@ pub struct SnapshotMeta {
     pub file_checksum: u32,
 }
 
-/// A piece of a snapshot.
+/// A chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
-    /// The snapshot it is from.
+    /// The snapshot that the chunk belongs to.
     pub meta: SnapshotMeta,
-    /// Position of `data` in the file, in bytes. An empty `data` only asks for the receiver's progress; `offset` is
-    /// then the position of the next piece.
+    /// Position of `data` in the file, in bytes. An empty `data` only queries the receiver's progress; `offset` is then
+    /// the position of the next chunk.
     pub offset: u64,
-    /// The bytes.
+    /// The chunk data.
     pub data: Bytes,
     /// crc32 of `data`.
     pub checksum: u32,
@@ -193,19 +193,19 @@ pub struct SnapshotChunk {
 pub struct SnapshotReply {
     /// `meta.last` of the snapshot.
     pub last: EntryId,
-    /// The receiver has written everything before this offset and expects the piece that starts here.
+    /// The receiver has written everything before this offset and expects the chunk that starts here.
     pub next_offset: u64,
-    /// Offset of the answered piece. Higher than `next_offset` if an earlier piece was lost. `None` from older
+    /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` from older
     /// versions.
     pub asked: Option<u64>,
-    /// Set when the whole snapshot is installed or not needed: the log equals the leader's up to this index.
+    /// Set when the snapshot is fully installed or not needed: the log matches the leader's up to this index.
     pub installed: Option<Index>,
 }
 
 /// A command to be appended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
-    /// Id chosen by the proposer.
+    /// ID chosen by the proposer.
     pub id: ProposalId,
     /// The command.
     pub payload: Bytes,
@@ -219,25 +219,25 @@ pub struct Proposal {
 pub struct ProposalOutcome {
     /// The proposal.
     pub id: ProposalId,
-    /// The entry, which is appended but not yet committed; or the reason for a definite refusal.
+    /// The entry, which is appended but not yet committed; or the reason for a definitive rejection.
     pub result: Result<EntryId, Refusal>,
 }
 
-/// The answer to [`Body::ReadIndex`].
+/// The reply to [`Body::ReadIndex`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadIndexReply {
-    /// The readers in the request.
+    /// IDs of the reads in the request.
     pub ids: Vec<ReadId>,
-    /// The readers may be served after this index was applied; or the reason why they are refused.
+    /// The index that must be applied before the reads are served, or the reason for the rejection.
     pub result: Result<Index, Refusal>,
-    /// Boot of the node that sent the request. A restarted node ignores answers meant for its earlier boot.
+    /// Boot number of the requesting node. A restarted node ignores replies meant for an earlier boot.
     pub asker: Boot,
 }
 
-/// Clears a suspicion. Only valid for the suspicion and the boot given here.
+/// Clears a node's suspect state. Only valid for the two boot numbers given here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cleared {
-    /// The boot at which the suspicion began.
+    /// The boot at which the node became suspect.
     pub suspicion: Boot,
     /// The boot that has caught up.
     pub boot: Boot,

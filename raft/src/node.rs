@@ -27,7 +27,7 @@ use crate::status::{PeerStatus, Status};
 use crate::types::{Boot, Index, LoadId, NodeId, ProposalId, ReadId, Space, Term, Token};
 use crate::writes::Writes;
 
-/// One node of a raft group. See the crate documentation for the contract with its owner.
+/// One node of a Raft group. See the crate documentation for the contract with its driver.
 #[derive(Debug)]
 pub struct Raft {
     pub(crate) core: Core,
@@ -43,7 +43,7 @@ impl Raft {
     /// Two settings contradict each other.
     ///
     /// # Panics
-    /// If `recovered` is inconsistent. `storage` checks it before, so that would be a bug.
+    /// If `recovered` is inconsistent. `storage` validates it first, so that would be a bug.
     pub fn new(
         config: Config,
         identity: Identity,
@@ -121,7 +121,7 @@ impl Raft {
         Ok(raft)
     }
 
-    /// Removes safeguards of the start if a test asks for it.
+    /// Disables startup safeguards if a test has enabled the corresponding bug.
     fn seed_bugs(&mut self, base: Index) {
         if self.core.has_bug(Bug::R16) {
             self.core.applying = base;
@@ -156,7 +156,7 @@ impl Raft {
         }
     }
 
-    /// True if [`Raft::take_effects`] may return effects, so after every step until the next call of it.
+    /// True if [`Raft::take_effects`] may return effects, that is, from any step until the effects are taken.
     pub fn has_effects(&self) -> bool {
         self.core.is_dirty
     }
@@ -170,8 +170,8 @@ impl Raft {
         std::mem::take(&mut self.core.out)
     }
 
-    /// True while this node leads other members and has appended entries that are not committed yet. Until it is
-    /// false the driver may hold back further proposals, so that they share one write and one message.
+    /// True while this node leads other members and has uncommitted entries. During that time the driver may delay
+    /// additional proposals, so that they share one write and one message.
     pub fn is_committing(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => !leader.peers.is_empty() && leader.uncommitted_bytes() > 0,
@@ -179,8 +179,8 @@ impl Raft {
         }
     }
 
-    /// The membership that was in force at `index`, which must not lie before the base of the log. A snapshot that
-    /// ends at `index` must contain this membership.
+    /// The membership that was in effect at `index`, which must not be before the base of the log. A snapshot that ends
+    /// at `index` must contain this membership.
     pub fn configuration_at(&self, index: Index) -> Option<&Configuration> {
         self.core.memberships.at(index)
     }
@@ -229,8 +229,8 @@ impl Raft {
     fn on_tick(&mut self) {
         self.core.now += 1;
         self.core.tick_reads();
-        // A compaction may have been postponed because members still needed the entries. Try it again here, since the
-        // driver's next permission to compact may come much later.
+        // A compaction may have been deferred because members still needed the entries. Retry it here, since the
+        // driver's next compaction request may come much later.
         if self
             .core
             .now
@@ -335,7 +335,7 @@ impl Raft {
         }
     }
 
-    /// True for messages that must not have any effect, not even that of their term.
+    /// True for messages that must have no effect at all, not even on the term.
     fn is_ignored(&self, message: &Message) -> bool {
         let sender = &message.sender;
         if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > PLAUSIBLE_MAX {
@@ -351,16 +351,16 @@ impl Raft {
         }
         let is_reply = is_reply(&message.body);
         match self.core.configuration().incarnation_of(sender.id) {
-            // A sender that is no member here may have been added by an entry that this node does not have yet. So
-            // messages of leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
+            // An unknown sender may have been added by an entry that this node does not have yet. So messages from
+            // leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
             None => is_reply || is_client_like(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.
             //
-            // Messages of leaders and candidates are accepted all the same. A leader was elected by a quorum that
-            // knew its new incarnation, and a candidate is judged by its log. Otherwise a voter that lacks the entry
-            // by which the member was added again would refuse that member for ever. If that member leads, the voter
-            // could never receive the entry.
+            // Messages from leaders and candidates are still accepted. A leader was elected by a quorum that knew its
+            // new incarnation, and a candidate is judged by its log. Otherwise a voter that is missing the entry that
+            // re-added the member would reject that member forever. If that member is the leader, the voter could never
+            // receive the entry.
             Some(incarnation) if incarnation != sender.incarnation => {
                 !is_from_leader(&message.body)
                     && !is_from_candidate(&message.body)
@@ -379,7 +379,7 @@ impl Raft {
         }
     }
 
-    /// Records what every message says about its sender.
+    /// Records the sender data that every message carries.
     fn note_sender(&mut self, message: &Message) {
         let sender = &message.sender;
         let known = self.core.configuration().incarnation_of(sender.id);
@@ -397,14 +397,14 @@ impl Raft {
         }
     }
 
-    /// Applies the rule of terms (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if the
-    /// message is to be processed further.
+    /// Applies the term rules (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
+    /// processing of the message should continue.
     fn passes_term(&mut self, message: &Message) -> bool {
         let from = message.sender.id;
         if message.term > self.core.term {
             return match &message.body {
                 Body::PreVote(_) => true,
-                // The higher term is ignored, too. Otherwise a node that cannot hear the leader would depose it.
+                // The higher term is ignored, too. Otherwise a node that cannot reach the leader would disrupt it.
                 Body::Vote(request) if !request.transfer && self.has_live_leader() => false,
                 body => {
                     let leader = is_from_leader(body).then_some(from);
@@ -429,8 +429,8 @@ impl Raft {
                 self.core.reply(from, Body::VoteReply(reply));
                 false
             }
-            // These messages are valid in any term: pre-votes, which leave terms unchanged, and requests of clients
-            // to the leader with their answers.
+            // These messages are valid in any term: pre-votes, which leave terms unchanged, and client requests to the
+            // leader with their replies.
             Body::PreVote(_)
             | Body::PreVoteReply(_)
             | Body::Forward(_)
@@ -550,8 +550,8 @@ impl Raft {
         }
     }
 
-    /// The leader has confirmed that this node again has everything that it may have acknowledged. The suspicion ends
-    /// once this is also recorded on this node's disk.
+    /// Handles the leader's confirmation that this node again has everything it may have acknowledged. The node stops
+    /// being suspect once this is persisted locally.
     fn on_cleared(&mut self, from: NodeId, cleared: Cleared) {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
@@ -689,7 +689,7 @@ impl Raft {
         }
     }
 
-    // --- the end of a turn --------------------------------------------------------------------
+    // --- end of a step batch ------------------------------------------------------------------
 
     /// Completes the effects of all inputs since the last call of [`Raft::take_effects`].
     fn finish(&mut self) {
@@ -748,7 +748,7 @@ fn is_from_candidate(body: &Body) -> bool {
     matches!(body, Body::PreVote(_) | Body::Vote(_))
 }
 
-/// Replies by which the receiver counts votes or copies of entries.
+/// Replies that the receiver counts as votes or as replicas of entries.
 fn is_reply(body: &Body) -> bool {
     matches!(
         body,

@@ -8,8 +8,8 @@ use crate::types::{Boot, Index, LoadId, Space};
 /// Replication state of a peer.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    /// The peer's log equals the leader's up to this index, durably. It restarts at 0 when the peer becomes suspect,
-    /// and does not count until the suspicion is cleared ([`Progress::counted`]).
+    /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect,
+    /// and does not count while the peer is suspect ([`Progress::counted`]).
     pub(crate) matched: Index,
     /// Index up to which an earlier boot of the peer has acknowledged this leader's log. It counts again after the
     /// current boot has confirmed it.
@@ -27,10 +27,10 @@ pub(crate) struct Progress {
 
     /// Tick of the last reply in this term.
     pub(crate) heard_at: u64,
-    /// Number of the highest heartbeat answered in this term.
+    /// Highest heartbeat round that the peer has acknowledged in this term.
     pub(crate) echoed: u64,
-    /// Number of the last heartbeat before the latest append. If the peer answers a later heartbeat while the append is
-    /// unanswered, the append or its answer may be lost.
+    /// The last heartbeat round before the latest append. If the peer acknowledges a later heartbeat while the append
+    /// is still in flight, the append or its reply may be lost.
     pub(crate) sent_round: u64,
     /// Tick of the latest append.
     pub(crate) sent_at: u64,
@@ -48,11 +48,11 @@ pub(crate) struct Progress {
 /// How entries are sent to a peer (thesis §10.2.2; the states are named as in etcd-io/raft).
 #[derive(Debug)]
 pub(crate) enum Mode {
-    /// It is not known up to which entry the logs are equal. One append is sent at a time.
+    /// The match index is unknown. One append is sent at a time.
     Probe {
-        /// An append was sent. Wait for its answer or for a heartbeat reply.
+        /// An append is in flight. Wait for its reply or for a heartbeat reply.
         is_waiting: bool,
-        /// The previous append got no answer. Send an empty one this time, because the peer may have the entries and
+        /// The previous append got no reply. Send an empty one this time, because the peer may have the entries and
         /// only be slow to write them.
         is_retry: bool,
     },
@@ -62,14 +62,14 @@ pub(crate) enum Mode {
     Snapshot(Box<Sending>),
 }
 
-/// A peer that does not count until its log again contains everything that it can have acknowledged.
+/// A peer that does not count towards a quorum until its log again contains everything it could have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Suspect {
-    /// The boot at which the suspicion began. Identifies the suspicion.
+    /// The boot at which the peer became suspect. Identifies this suspect period.
     pub(crate) since: Boot,
-    /// The suspicion is cleared when the peer's log is durable up to this index. It is the leader's last index at the
-    /// time when the leader has committed its no-op or when it learned of the suspicion, whichever was later. `None`
-    /// before that commit.
+    /// The peer stops being suspect when its log is durable up to this index. It is the leader's last index at the time
+    /// when the leader committed its no-op or learned that the peer is suspect, whichever was later. `None` before that
+    /// commit.
     pub(crate) target: Option<Index>,
 }
 
@@ -89,7 +89,7 @@ pub(crate) struct Belief {
 pub(crate) struct CatchUp {
     /// The leader's last index at the start of the round.
     pub(crate) target: Index,
-    /// Tick at which it began.
+    /// Tick at which the round began.
     pub(crate) started: u64,
     /// Whether the target was reached in time.
     pub(crate) is_done: bool,
@@ -133,7 +133,7 @@ impl Progress {
         }
     }
 
-    /// Heartbeat number that counts towards a quorum of readers.
+    /// Heartbeat round that counts towards a read quorum.
     pub(crate) fn counted_echo(&self) -> u64 {
         if self.suspect.is_some() { 0 } else { self.echoed }
     }
@@ -146,8 +146,8 @@ impl Progress {
     pub(crate) fn observe(&mut self, sender: &Sender, belief: Belief) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
-            // The peer has restarted: messages in transit are lost, and possibly data as well. For a peer that was
-            // never heard of before, nothing is known to be lost.
+            // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
+            // first time, nothing is known to be lost.
             let is_restart = self.boot > Boot(0);
             self.boot = sender.boot;
             if is_restart {
@@ -162,8 +162,8 @@ impl Progress {
         if self.suspect.is_none() {
             return false;
         }
-        // The peer may have lost any of the entries it has acknowledged. Answers of earlier boots are ignored from here
-        // on, so `matched` only grows from acknowledgements of this boot.
+        // The peer may have lost any of the entries it has acknowledged. Replies from earlier boots are ignored from
+        // now on, so `matched` only advances on acknowledgements of this boot.
         self.doubt(belief.in_suspects);
         true
     }
@@ -179,7 +179,7 @@ impl Progress {
         self.start_over();
     }
 
-    /// Discards all messages in transit. Continues after the last confirmed entry. If none is confirmed yet, the
+    /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet, the
     /// current guess is kept, since a rejection will correct it.
     pub(crate) fn start_over(&mut self) {
         let next = if self.matched == Index(0) {
@@ -201,14 +201,14 @@ impl Progress {
         self.load = None;
     }
 
-    /// The logs are known to be equal up to `matched`, so entries are sent without waiting from here on.
+    /// Switches to pipelined replication, once the logs are known to match up to `matched`.
     pub(crate) fn replicate(&mut self) {
         self.mode = Mode::Replicate;
         self.inflight.clear();
         self.load = None;
     }
 
-    /// The peer has stored everything up to `index` durably.
+    /// Records that the peer has durably stored everything up to `index`.
     pub(crate) fn acknowledge(&mut self, index: Index) {
         if index > self.matched {
             self.matched = index;

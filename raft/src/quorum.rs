@@ -12,9 +12,9 @@ use crate::types::NodeId;
 pub enum Tally {
     /// A quorum has granted its vote.
     Won,
-    /// So many voters have refused that a quorum is impossible.
+    /// So many voters have rejected the candidate that a quorum is impossible.
     Lost,
-    /// Neither yet.
+    /// The election is undecided.
     Open,
 }
 
@@ -40,7 +40,8 @@ fn agreed_by<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -
 }
 
 impl Configuration {
-    /// Returns whether a quorum agrees: a majority, in a joint configuration of both sets. Always false without voters.
+    /// Returns whether a quorum agrees: a majority of the voters, or of both sets in a joint configuration. Always
+    /// false without voters.
     pub fn has_quorum(&self, yes: impl Fn(NodeId) -> bool) -> bool {
         !self.voters.is_empty() && is_majority(&self.voters, &yes) && is_majority(&self.outgoing, &yes)
     }
@@ -54,7 +55,7 @@ impl Configuration {
         }
     }
 
-    /// Counts the votes. `None` stands for a voter that has not answered.
+    /// Counts the votes. `None` stands for a voter that has not replied.
     pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
         if self.has_quorum(|id| vote(id) == Some(true)) {
             return Tally::Won;

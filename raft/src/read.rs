@@ -1,52 +1,53 @@
 //! ReadIndex (thesis §6.4) finds an index at which a read is linearizable.
 //!
 //! The leader records its commit index, confirms its leadership with one round of heartbeats to a quorum, and then
-//! answers all readers of the round at once. A follower asks the leader for the index and serves the read itself.
+//! responds to all reads of the round together. A follower requests the index from the leader and serves the read
+//! itself.
 //!
-//! Round numbers are never reused within a term. Reader ids are never reused, and answers contain the boot of the node
-//! that asked (R9). "Never" includes other incarnations: while a round waits for its quorum, the node that asked may
-//! lose its data and return with the same id and possibly the same boot number.
+//! Round numbers are never reused within a term. Read IDs are never reused, and replies contain the boot number of the
+//! requesting node (R9). "Never" includes other incarnations: while a round waits for its quorum, the requesting node
+//! may lose its data and rejoin with the same ID and possibly the same boot number.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::error::Refusal;
 use crate::types::{Boot, Index, NodeId, ReadId};
 
-/// Maximum number of concurrent rounds. More would not give earlier answers, because the network delay dominates. With
-/// fewer, a reader might wait for two round trips.
+/// Maximum number of concurrent rounds. More would not reduce latency, because the network delay dominates. With fewer,
+/// a read might wait for two round trips.
 const ROUNDS_MAX: usize = 4;
 
-/// A reader waiting on the leader.
+/// A read that is pending on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Reader {
-    /// The node and boot that asked; `None` for a reader of the leader itself.
+    /// The requesting node and its boot number; `None` for a local read of the leader.
     pub(crate) asker: Option<(NodeId, Boot)>,
     pub(crate) id: ReadId,
 }
 
-/// The readers served by one round of heartbeats.
+/// The reads served by one round of heartbeats.
 #[derive(Debug)]
 struct Round {
-    /// Number of the heartbeat. The readers are served when a quorum has answered this one or a later one.
+    /// Heartbeat round number. The reads are served once a quorum has acknowledged this round or a later one.
     number: u64,
-    /// The commit index at the start of the round, which is the answer.
+    /// The commit index at the start of the round, which is the read index.
     index: Index,
     readers: Vec<Reader>,
 }
 
-/// Readers that wait on a leader.
+/// Reads that are pending on a leader.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderReads {
-    /// Readers that are not part of a round yet, with the tick of their arrival; oldest first.
+    /// Reads that are not part of a round yet, with their arrival tick; oldest first.
     waiting: Vec<(u64, Reader)>,
     /// Rounds in progress, oldest first.
     rounds: VecDeque<Round>,
-    /// Total number of readers.
+    /// Total number of pending reads.
     count: usize,
 }
 
 impl LeaderReads {
-    /// Adds a reader.
+    /// Queues a read.
     ///
     /// # Errors
     /// [`Refusal::Overloaded`] if there are too many.
@@ -59,7 +60,7 @@ impl LeaderReads {
         Ok(())
     }
 
-    /// Returns whether a round should be started for waiting readers.
+    /// Returns whether a round should be started for queued reads.
     pub(crate) fn wants_round(&self) -> bool {
         !self.waiting.is_empty() && self.rounds.len() < ROUNDS_MAX
     }
@@ -72,7 +73,7 @@ impl LeaderReads {
         !self.rounds.is_empty()
     }
 
-    /// Adds the waiting readers to the round that is about to be sent.
+    /// Adds the queued reads to the round that is about to be sent.
     pub(crate) fn start_round(&mut self, number: u64, index: Index) {
         assert!(
             self.rounds.back().is_none_or(|round| round.number < number),
@@ -86,7 +87,7 @@ impl LeaderReads {
         });
     }
 
-    /// Removes and returns the readers whose round was answered by a quorum, with their index.
+    /// Removes and returns the reads whose round was acknowledged by a quorum, with their read index.
     pub(crate) fn take_served(&mut self, echoed: u64) -> Vec<(Index, Vec<Reader>)> {
         let mut served = Vec::new();
         while let Some(round) = self.rounds.pop_front_if(|round| round.number <= echoed) {
@@ -96,11 +97,11 @@ impl LeaderReads {
         served
     }
 
-    /// Removes and returns the readers that have waited too long for a round.
+    /// Removes and returns the reads that timed out waiting for a round.
     ///
-    /// No round may begin before the no-op is committed. If the disks of a quorum are full, the leader stays in office
-    /// but never commits it. Without this time limit, readers that have long given up would then fill the list. Readers
-    /// within a round need no time limit, because a leader whose heartbeats are not answered by a quorum steps down.
+    /// No round may begin before the no-op is committed. If the disks of a quorum are full, the leader keeps its role
+    /// but never commits the no-op. Without this timeout, abandoned reads would then fill the queue. Reads within a
+    /// round need no timeout, because a leader steps down if no quorum acknowledges its heartbeats.
     pub(crate) fn take_expired(&mut self, now: u64, after_ticks: u64) -> Vec<Reader> {
         let is_late = |(since, _): &(u64, Reader)| now.saturating_sub(*since) >= after_ticks;
         let late = self.waiting.iter().take_while(|waiting| is_late(waiting)).count();
@@ -108,7 +109,7 @@ impl LeaderReads {
         self.waiting.drain(..late).map(|(_, reader)| reader).collect()
     }
 
-    /// Removes and returns all readers when this node steps down.
+    /// Removes and returns all reads when this node steps down.
     pub(crate) fn take_all(&mut self) -> Vec<Reader> {
         self.count = 0;
         let mut all: Vec<Reader> = self.rounds.drain(..).flat_map(|round| round.readers).collect();
@@ -117,20 +118,20 @@ impl LeaderReads {
     }
 }
 
-/// A reader of this node that waits for the leader's answer.
+/// A local read that is waiting for the leader's reply.
 #[derive(Clone, Copy, Debug)]
 struct WaitingReader {
-    /// Tick of its arrival.
+    /// Arrival tick.
     since: u64,
-    /// Tick of the last request to the leader; `None` if it is to be sent at the end of this turn.
+    /// Tick of the last request to the leader; `None` if the request is due at the end of this step batch.
     sent_at: Option<u64>,
 }
 
-/// All readers of this node that wait for the leader's answer.
+/// All local reads that are waiting for the leader's reply.
 #[derive(Debug, Default)]
 pub(crate) struct AskedReads {
     readers: BTreeMap<ReadId, WaitingReader>,
-    /// Whether a request must be sent at the end of this turn.
+    /// Whether a request must be sent at the end of this step batch.
     is_due: bool,
 }
 
@@ -150,12 +151,12 @@ impl AskedReads {
         self.is_due = true;
     }
 
-    /// Removes a reader. Returns whether it was waiting.
+    /// Removes a read. Returns whether it was pending.
     pub(crate) fn remove(&mut self, id: ReadId) -> bool {
         self.readers.remove(&id).is_some()
     }
 
-    /// The readers for which the leader must be asked in this turn.
+    /// The reads to send to the leader in this step batch.
     pub(crate) fn take_due(&mut self, now: u64) -> Vec<ReadId> {
         if !std::mem::take(&mut self.is_due) {
             return Vec::new();
@@ -171,8 +172,8 @@ impl AskedReads {
         .collect()
     }
 
-    /// Schedules new requests where the request or its answer may be lost. Two answers are harmless, since the id
-    /// belongs to a single reader.
+    /// Schedules retries where the request or its reply may be lost. Duplicate replies are harmless, since the ID
+    /// belongs to a single read.
     pub(crate) fn retry(&mut self, now: u64, after_ticks: u64) {
         for asked in self.readers.values_mut() {
             if asked
@@ -185,7 +186,7 @@ impl AskedReads {
         }
     }
 
-    /// Removes and returns the readers that have waited too long.
+    /// Removes and returns the reads that have timed out.
     pub(crate) fn take_expired(&mut self, now: u64, after_ticks: u64) -> Vec<ReadId> {
         let late = |asked: &WaitingReader| now.saturating_sub(asked.since) >= after_ticks;
         let expired: Vec<ReadId> = self
@@ -200,7 +201,7 @@ impl AskedReads {
         expired
     }
 
-    /// Removes and returns all readers when this node becomes the leader.
+    /// Removes and returns all reads when this node becomes the leader.
     pub(crate) fn take_all(&mut self) -> Vec<ReadId> {
         self.is_due = false;
         std::mem::take(&mut self.readers).into_keys().collect()

@@ -1,16 +1,15 @@
-//! Receiving a snapshot and restarting the log after it.
+//! Receiving a snapshot and resetting the log to it.
 //!
 //! The steps must happen in this order (R15):
 //!
-//! 1. The pieces are written in order. Each is answered after it is durable.
-//! 2. When the last piece is durable, the file is complete. Only then is the log restarted after it
-//!    (`Persist::reset_to`).
+//! 1. The chunks are written in order. Each is acknowledged once it is durable.
+//! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to`).
 //! 3. When that is durable, the state machine loads the file ([`crate::SnapshotWork::Install`]).
 //! 4. Then the leader is notified, and applying continues.
 //!
-//! If the log were restarted earlier, a crash could leave a log that begins after a state which no longer exists
-//! anywhere. At each step, the log may meanwhile contain everything in the snapshot. Then the log is kept: entries that
-//! match the leader's must never be discarded, because others may rely on them (paper §7).
+//! If the log were reset earlier, a crash could leave a log that begins after a state which no longer exists anywhere.
+//! At any step, the log may have caught up with the snapshot. It is then kept: entries that match the leader's must
+//! never be discarded, because other nodes may rely on them (paper §7).
 
 use bytes::{Bytes, BytesMut};
 
@@ -24,7 +23,7 @@ use crate::types::{NodeId, Space, Token};
 #[derive(Debug)]
 pub(crate) struct Receiving {
     meta: SnapshotMeta,
-    /// Everything before this offset was handed to the disk.
+    /// Everything before this offset was submitted for writing.
     received: u64,
     stage: Stage,
 }
@@ -32,11 +31,11 @@ pub(crate) struct Receiving {
 /// Progress of the installation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// Waiting for further pieces.
+    /// Waiting for more chunks.
     Pieces,
-    /// The last piece is being written.
+    /// The last chunk is being written.
     Completing(Token),
-    /// The restart of the log is being written.
+    /// The log reset is being written.
     Resetting(Token),
     /// The state machine is loading the file.
     Installing,
@@ -50,13 +49,13 @@ impl Core {
             .is_some_and(|receiving| matches!(receiving.stage, Stage::Resetting(_) | Stage::Installing))
     }
 
-    /// Handles a piece of a snapshot from the current leader.
+    /// Handles a snapshot chunk from the current leader.
     pub(crate) fn on_snapshot_chunk(&mut self, from: NodeId, chunk: SnapshotChunk) {
         // A leader can only have committed entries of its own term or earlier ones.
         if !is_sound(&chunk) || chunk.meta.last.term > self.term {
             return;
         }
-        // This node's committed entries may be the only copy of data that clients were told are stored.
+        // This node's committed entries may be the only copy of writes that were acknowledged to clients.
         if self.notes_conflict_with_snapshot(from, &chunk.meta) || self.conflict.is_some() {
             return;
         }
@@ -100,7 +99,7 @@ impl Core {
     }
 
     /// Confirms to the leader that the file is complete and being installed. A leader that sent another snapshot gets
-    /// no confirmation and asks again.
+    /// no confirmation and retries.
     fn tell_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
         if self
             .receiving
@@ -117,7 +116,7 @@ impl Core {
         }
     }
 
-    /// Writes a piece if it is the next one.
+    /// Writes a chunk if it is the next one.
     fn take_piece(&mut self, chunk: SnapshotChunk) {
         let token = self.writes.next_token();
         let is_reset_early = self.has_bug(Bug::R15);
@@ -133,7 +132,7 @@ impl Core {
             receiving.stage = Stage::Completing(token);
         }
         let (offset, data) = match self.draft.chunk.take() {
-            // Two consecutive pieces in one turn are combined into one write.
+            // Two consecutive chunks in one step batch are combined into one write.
             Some(earlier) if earlier.meta == chunk.meta && chunk.offset > 0 => {
                 (earlier.offset, joined(&earlier.data, &chunk.data))
             }
@@ -182,8 +181,8 @@ impl Core {
         self.set_stage(Stage::Resetting(token));
     }
 
-    /// Discards a damaged snapshot file. The leader gets no answer to the last piece, repeats it, learns that nothing
-    /// is stored here, and begins again.
+    /// Discards a corrupt snapshot file. The leader gets no reply to the last chunk, resends it, learns that this node
+    /// has stored nothing, and starts over.
     pub(crate) fn on_snapshot_refused(&mut self, meta: &SnapshotMeta) {
         let is_received = |receiving: &Receiving| {
             receiving.meta == *meta && matches!(receiving.stage, Stage::Pieces | Stage::Completing(_))
@@ -193,7 +192,7 @@ impl Core {
         }
     }
 
-    /// The state machine has loaded a snapshot. Returns true if it is the expected one.
+    /// Handles a snapshot that the state machine has loaded. Returns true if it is the expected one.
     pub(crate) fn on_installed(&mut self, meta: &SnapshotMeta) -> bool {
         let is_awaited = self
             .receiving
@@ -246,7 +245,7 @@ impl Core {
     }
 }
 
-/// Returns whether the fields of a piece are consistent.
+/// Returns whether the fields of a chunk are consistent.
 fn is_sound(chunk: &SnapshotChunk) -> bool {
     let end = chunk.offset.checked_add(chunk.data.len() as u64);
     let fits = end.is_some_and(|end| end <= chunk.meta.size_bytes);

@@ -7,16 +7,16 @@ use crate::types::{Boot, Checksum, EntryId, HardState, Incarnation, Index, LogBa
 /// Identity of this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Node id.
+    /// Node ID.
     pub id: NodeId,
-    /// Random number chosen when the data folder was created.
+    /// Random number chosen when the data directory was created.
     pub incarnation: Incarnation,
-    /// Number of this start.
+    /// Boot number: a counter of this node's starts.
     pub boot: Boot,
 }
 
-/// State found on disk. All of it must be durable and verified. The page cache alone is not sufficient, since it may
-/// contain data whose sync has failed; so the storage writes the newest part again before the start.
+/// State recovered from disk. All of it must be durable and verified. The page cache alone is not sufficient, since it
+/// may contain data whose sync has failed; so the storage rewrites the newest part at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
     /// Term, vote and commit index.
@@ -25,15 +25,15 @@ pub struct Recovered {
     pub base: LogBase,
     /// First index and term of each run of entries with the same term, ascending; empty for an empty log.
     pub terms: Vec<(Index, Term)>,
-    /// Size of the log after its base up to some entries, ascending, by [`crate::Entry::size_bytes`]. The last entry is
-    /// among them. If this is empty, the log is assumed to be as large as it may be.
+    /// Cumulative size of the log from its base up to selected entries, ascending, by [`crate::Entry::size_bytes`].
+    /// Includes the last entry. If empty, the log is assumed to have its maximum size.
     pub sizes: Vec<(Index, u64)>,
     /// Last entry; equal to the base for an empty log.
     pub last: EntryId,
     /// Checksum of the last entry.
     pub last_checksum: Checksum,
-    /// The membership in force at the base and all later ones in the log, with their indices, ascending. Empty for a
-    /// node that has never got a membership.
+    /// The membership in effect at the base and all later ones in the log, with their indices, ascending. Empty for a
+    /// node that has never received a membership.
     pub configurations: Vec<(Index, Configuration)>,
     /// Last entry applied to the state machine; not lower than the base.
     pub applied: Index,

@@ -1,8 +1,8 @@
 //! Decides which entries to send to each peer (paper §5.3, thesis §10.2).
 //!
-//! This runs once at the end of a turn, so that all proposals of the turn share their messages. A peer is probed until
-//! it is known up to which entry its log equals the leader's. Then entries are sent without waiting for
-//! acknowledgements, within a window. A peer that needs entries no longer in the log gets a snapshot.
+//! This runs once at the end of a step batch, so that all its proposals share their messages. A peer is probed until
+//! its match index is known. Then entries are pipelined, within a window. A peer that needs entries no longer in the
+//! log gets a snapshot.
 
 use crate::core::{Core, LoadFor};
 use crate::effects::LoadWhat;
@@ -20,11 +20,11 @@ pub(crate) const LOW_SPACE_BATCH_BYTES_MAX: usize = 64 << 10;
 
 /// What to send to a peer.
 enum Step {
-    /// Nothing until it answers.
+    /// Nothing until the peer replies.
     Wait,
     /// At most the commit index.
     Idle,
-    /// A probe whether the logs are equal before `next`.
+    /// A probe that checks whether the logs match before `next`.
     Probe,
     /// Entries.
     Entries,
@@ -68,11 +68,11 @@ impl Leader {
         }
     }
 
-    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unanswered may be lost (R14).
+    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unacknowledged may be lost (R14).
     ///
-    /// A slow disk causes the same situation: the peer has received the entries and waits for the sync. So the entries
-    /// are not sent again at once. An empty append is sent instead, which the peer rejects if it lacks the entries, or
-    /// acknowledges after they are durable.
+    /// A slow disk looks the same: the peer has received the entries and is waiting for the sync. So the entries are
+    /// not resent immediately. An empty append is sent instead, which the peer rejects if it is missing the entries, or
+    /// acknowledges once they are durable.
     pub(crate) fn wake(&mut self, core: &mut Core, from: NodeId, reply: HeartbeatReply) {
         let round = self.round;
         let Some(peer) = self.peers.get_mut(&from) else {
@@ -98,7 +98,7 @@ impl Leader {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        // The peer has already acknowledged these entries, so this is an outdated answer.
+        // The peer has already acknowledged these entries, so this reply is stale.
         if asked <= peer.matched || asked >= peer.next {
             return;
         }
@@ -115,7 +115,7 @@ impl Leader {
         peer.probe_from(meets_at.next().min(asked));
     }
 
-    /// A message to the peer may be lost, so none of the messages in transit is relied on.
+    /// Handles a possible message loss: no in-flight message to the peer is relied on.
     pub(crate) fn on_unreachable(&mut self, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -185,7 +185,7 @@ fn next_step(peer: &Progress, core: &Core) -> Step {
     }
 }
 
-/// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would refuse it after each
+/// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would reject it after each
 /// heartbeat, and a large entry would be sent ten times a second in vain.
 fn has_room_for(peer: &Progress, entry: &Entry) -> bool {
     match peer.space {
@@ -220,7 +220,7 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
     false
 }
 
-/// Sends entries from `next` on to a peer that replicates.
+/// Sends entries from `next` on to a peer in replicate mode.
 fn send(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
     let last = entries.last().map(Entry::index).expect("a batch has an entry");
     let bytes = entries.iter().map(Entry::size_bytes).sum();
@@ -252,15 +252,15 @@ fn send_empty(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     }
 }
 
-/// Announces the commit index at once, because followers serve new data as soon as they know that it is committed.
+/// Announces the commit index immediately, because followers serve new data as soon as they know that it is committed.
 fn tell_commit(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     if matches!(peer.mode, Mode::Replicate) && peer.commit_told < core.committed {
         send_empty(core, id, peer, round);
     }
 }
 
-/// Asks whether the logs are equal up to `next`. Includes the first entries if they are in memory, so that the no-op of
-/// a new leader needs no second round trip.
+/// Probes whether the logs match up to `next`. Includes the first entries if they are in memory, so that the no-op of a
+/// new leader needs no second round trip.
 fn probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     let Mode::Probe { is_retry, .. } = peer.mode else {
         return;
@@ -282,7 +282,7 @@ fn probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     };
 }
 
-/// Returns whether these entries belong to the log from `from` on: undamaged, chained, and with the expected terms. The
+/// Returns whether these entries belong to the log from `from` on: intact, chained, and with the expected terms. The
 /// log may have changed since the read was requested, and the disk may return wrong data.
 pub(crate) fn are_ours(core: &Core, from: Index, entries: &[Entry]) -> bool {
     if entries.is_empty() {

@@ -35,7 +35,7 @@ impl Timer {
         self.elapsed >= self.timeout
     }
 
-    /// Number of ticks before the one at which it expires.
+    /// Number of ticks that can pass without the timer expiring.
     pub(crate) fn spare_ticks(&self) -> u32 {
         self.timeout.saturating_sub(self.elapsed + 1)
     }

@@ -1,9 +1,9 @@
 //! Sending a snapshot to a peer that needs entries no longer in the log (paper §7).
 //!
-//! The leader first sends an empty piece to ask for the peer's progress, and then keeps a few pieces in transit. The
-//! peer accepts pieces in order only. It rejects others with the offset at which to continue. Missing answers do not
-//! prove a loss, because a piece can take seconds on a slow link, and the installation can take even longer. So the
-//! leader sends another empty piece after the pieces in transit, and repeats only what its answer shows to be missing.
+//! The leader first sends an empty chunk to query the peer's progress, and then keeps a few chunks in flight. The peer
+//! accepts chunks only in order, and rejects others with the offset at which to resume. A missing reply does not prove
+//! a loss, because a chunk can take seconds on a slow link, and the installation can take even longer. So the leader
+//! sends another empty chunk after those in flight, and resends only what the reply shows to be missing.
 
 use std::collections::VecDeque;
 
@@ -19,24 +19,24 @@ use crate::types::{Index, LoadId, NodeId, Space};
 /// Progress of a snapshot being sent to a peer.
 #[derive(Debug)]
 pub(crate) struct Sending {
-    /// The snapshot; `None` while there is none with which the log can continue.
+    /// The snapshot; `None` while no snapshot is recent enough for the log to continue from it.
     meta: Option<SnapshotMeta>,
     /// The peer has written everything before this offset.
     acked: u64,
     /// Everything before this offset was sent. acked <= sent.
     sent: u64,
-    /// Whether the peer was asked for its progress since that became uncertain.
+    /// Whether the peer's progress was queried since it became uncertain.
     is_asked: bool,
-    /// Whether the peer has answered at least once.
+    /// Whether the peer has replied at least once.
     is_known: bool,
-    /// Ticks since the last answer about this snapshot.
+    /// Ticks since the last reply about this snapshot.
     idle: u32,
-    /// Ticks without an answer after which the peer is asked again.
+    /// Ticks without a reply after which the peer is queried again.
     patience: u32,
-    /// The offset to which `sent` was last set back. A second rejection because of the same missing piece is ignored.
+    /// The offset to which `sent` was last rewound. A second rejection because of the same missing chunk is ignored.
     rewound: Option<u64>,
-    /// Offsets of the unanswered pieces and queries, in order. Version 0.1 does not say which one it answers, but
-    /// answers each one in order.
+    /// Offsets of the in-flight chunks and queries, in order. A peer on version 0.1 does not say which one it replies
+    /// to, but replies to each in order.
     unanswered: VecDeque<u64>,
 }
 
@@ -62,20 +62,20 @@ impl Sending {
         self.meta.as_ref()
     }
 
-    /// Pieces or answers may be lost, so the peer is asked for its progress.
+    /// Schedules a progress query, because chunks or replies may be lost.
     fn ask_again(&mut self) {
         self.is_asked = false;
         self.idle = 0;
         self.rewound = None;
     }
 
-    /// Pieces in transit may be lost, and will not be answered in that case.
+    /// Handles a possible loss of in-flight chunks, which would then never get a reply.
     pub(crate) fn on_unreachable(&mut self) {
         self.unanswered.clear();
         self.ask_again();
     }
 
-    /// Returns whether the answer proves that a piece sent before the answered one was lost.
+    /// Returns whether the reply proves that an earlier chunk was lost.
     fn proves_loss(&mut self, reply: &SnapshotReply) -> bool {
         let oldest = self.unanswered.pop_front();
         let asked = reply.asked.or(oldest).unwrap_or(self.sent);
@@ -87,7 +87,7 @@ impl Sending {
     }
 }
 
-/// Records that a piece or query with this offset was sent.
+/// Records that a chunk or query with this offset was sent.
 fn note_sent(unanswered: &mut VecDeque<u64>, offset: u64) {
     if unanswered.len() == UNANSWERED_MAX {
         unanswered.pop_front();
@@ -96,7 +96,7 @@ fn note_sent(unanswered: &mut VecDeque<u64>, offset: u64) {
 }
 
 impl Core {
-    /// A snapshot with which the log can continue. If there is none, requests one and returns `None`.
+    /// A snapshot from which the log can continue. If there is none, requests one and returns `None`.
     fn usable_snapshot(&mut self) -> Option<SnapshotMeta> {
         let base = self.log.base().id.index;
         if let Some(meta) = &self.snapshot
@@ -118,7 +118,7 @@ impl Core {
         None
     }
 
-    /// The owner has made a snapshot, or has failed to do so.
+    /// Handles the driver's result of creating a snapshot; `None` on failure.
     pub(crate) fn on_snapshot_made(&mut self, made: Option<SnapshotMeta>) {
         let Some(meta) = made else {
             // The snapshot is requested again after a while, because the cause of the failure probably still exists.
@@ -158,14 +158,14 @@ impl Core {
 /// Number of election timeouts after which a missing snapshot is requested again.
 const SNAPSHOT_PATIENCE_TIMEOUTS: u64 = 4;
 
-/// Maximum time without an answer, in election timeouts, after which a peer is asked for its progress again.
+/// Maximum time without a reply, in election timeouts, after which a peer's progress is queried again.
 const PATIENCE_TIMEOUTS_MAX: u32 = 20;
 
-/// Number of election timeouts for which entries are kept for a member that does not answer.
+/// Number of election timeouts for which entries are retained for an unresponsive member.
 const SILENCE_TIMEOUTS_MAX: u32 = 20;
 
 impl Leader {
-    /// Sends the next pieces to a peer in snapshot mode.
+    /// Sends the next chunks to a peer in snapshot mode.
     pub(crate) fn send_snapshot(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -199,7 +199,7 @@ impl Leader {
         {
             return;
         }
-        // Only one piece is read at a time, because pieces must be sent in order.
+        // Only one chunk is read at a time, because chunks must be sent in order.
         let what = LoadWhat::Chunk {
             meta: meta.clone(),
             offset: sending.sent,
@@ -208,7 +208,7 @@ impl Leader {
         peer.load = Some(core.load(LoadFor::Chunk(id), what));
     }
 
-    /// Handles a piece that was read for a peer.
+    /// Handles a chunk that was read for a peer.
     pub(crate) fn on_chunk_loaded(&mut self, core: &mut Core, id: NodeId, load: LoadId, loaded: Loaded) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -275,10 +275,11 @@ impl Leader {
         }
         let is_first = !sending.is_known;
         let is_lost = sending.proves_loss(&reply);
-        // After `sent` was set back, an earlier copy of the next piece can still arrive. The peer is then ahead of it.
+        // After `sent` was rewound, an earlier copy of the next chunk can still arrive. The peer is then ahead of
+        // `sent`.
         let is_ahead = reply.next_offset > sending.sent;
         if is_first || is_lost || is_ahead {
-            // `sent` is set back once per lost piece. The pieces after it are rejected as well, with the same offset.
+            // `sent` is rewound once per lost chunk. The chunks after it are rejected as well, with the same offset.
             sending.rewound = (is_lost && !is_first).then_some(reply.next_offset);
             sending.is_known = true;
             sending.acked = reply.next_offset;
@@ -287,8 +288,8 @@ impl Leader {
         }
     }
 
-    /// Asks peers for their progress after a long time without an answer, since pieces or answers may be lost without
-    /// any notification.
+    /// Queries the progress of peers that have not replied for a long time, since chunks or replies may be lost
+    /// silently.
     pub(crate) fn tick_snapshots(&mut self, core: &Core) {
         let patience_max = core.config.election_ticks * PATIENCE_TIMEOUTS_MAX;
         for peer in self.peers.values_mut() {
@@ -334,8 +335,8 @@ impl Leader {
     }
 }
 
-/// The index after which a member still needs the log. `None` if it has not answered for long, or if the index is not
-/// known.
+/// The index after which a member still needs the log. `None` if the member has been unresponsive for too long, or if
+/// the index is unknown.
 fn needs_log_after(peer: &Progress, core: &Core) -> Option<Index> {
     if !peer.is_active(core.now, core.config.election_ticks * SILENCE_TIMEOUTS_MAX) {
         return None;
@@ -350,7 +351,7 @@ fn needs_log_after(peer: &Progress, core: &Core) -> Option<Index> {
     }
 }
 
-/// The peer has installed the snapshot or does not need it. Replication of the log continues.
+/// Resumes log replication for a peer that has installed the snapshot or does not need it.
 fn installed(peer: &mut Progress, index: Index) {
     peer.acknowledge(index);
     peer.probe_from(index.next());

@@ -28,7 +28,7 @@ pub struct Status {
     pub suspicion: Option<Boot>,
     /// Set if this node has committed entries that are missing in its leader's log.
     pub conflict: Option<Conflict>,
-    /// The membership in force.
+    /// The current membership.
     pub configuration: Configuration,
     /// Size of the entries appended by this leader but not committed.
     pub uncommitted_bytes: usize,
@@ -41,18 +41,18 @@ pub struct Status {
 pub struct PeerStatus {
     /// The peer.
     pub id: NodeId,
-    /// Last index known to be on its disk.
+    /// Last index known to be durable on the peer.
     pub matched: Index,
     /// Next index to be sent.
     pub next: Index,
     /// Number of unacknowledged appends.
     pub inflight: usize,
-    /// Whether it is receiving a snapshot.
+    /// Whether the peer is receiving a snapshot.
     pub in_snapshot: bool,
-    /// Whether it has answered within the last election timeout.
+    /// Whether the peer has responded within the last election timeout.
     pub active: bool,
-    /// Whether it is suspect and therefore does not count towards a quorum.
+    /// Whether the peer is suspect and therefore does not count towards a quorum.
     pub suspect: bool,
-    /// Free space on its disk.
+    /// Free space on the peer's disk.
     pub space: Space,
 }

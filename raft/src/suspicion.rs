@@ -1,15 +1,15 @@
 //! Detects that a member has lost entries that it had acknowledged.
 //!
 //! Such a member is *suspect*: its acknowledgements and votes do not count until a leader has refilled its log.
-//! Otherwise it could help to elect a leader that lacks committed entries.
+//! Otherwise it could help to elect a leader that is missing committed entries.
 //!
-//! The storage detects most losses when it opens the data folder. It cannot detect a log that ends cleanly but too
-//! early, for example because the last write was damaged. For this case, each heartbeat names the last entry that its
-//! receiver has acknowledged to this leader. A member that lacks this entry declares itself suspect.
+//! The storage detects most losses when it opens the data directory. It cannot detect a log that ends cleanly but too
+//! early, for example because the last write was corrupted. For this case, each heartbeat carries the last entry that
+//! its receiver has acknowledged to this leader. A member that is missing this entry declares itself suspect.
 //!
 //! A new leader does not know what members have acknowledged to the previous one. So the loss remains undetected if the
-//! old leader is replaced before it sends this member another heartbeat. The member is then refilled like one that lags
-//! behind, but until then its vote can help to elect a leader that lacks the entry.
+//! old leader is replaced before it sends this member another heartbeat. The member then catches up like any lagging
+//! member, but until then its vote can help to elect a leader that is missing the entry.
 
 use crate::bugs::Bug;
 use crate::core::Core;
@@ -31,7 +31,7 @@ impl Core {
     }
 
     /// Returns whether this node has lost an entry that it had acknowledged to the current leader. Only that leader
-    /// could remove the entry from the log, and it never does. So this also holds for delayed heartbeats.
+    /// could remove the entry from the log, and it never does. So the check is also valid for delayed heartbeats.
     pub(crate) fn lacks(&self, held: Held) -> bool {
         if held.incarnation != self.identity.incarnation || self.suspicion.is_some() {
             return false;
@@ -42,8 +42,8 @@ impl Core {
         is_beyond || is_other
     }
 
-    /// Declares this node suspect. It does not count towards a quorum until a leader has updated it. If it crashes
-    /// before this is on disk, the next heartbeat triggers it again.
+    /// Declares this node suspect. It does not count towards a quorum until a leader has refilled its log. If the node
+    /// crashes before the suspicion is persisted, the next heartbeat raises it again.
     pub(crate) fn raise_suspicion(&mut self) {
         self.suspicion = Some(self.identity.boot);
         self.clearing = None;

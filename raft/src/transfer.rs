@@ -1,7 +1,7 @@
-//! Transfer of leadership (thesis §3.10).
+//! Leadership transfer (thesis §3.10).
 //!
-//! During a transfer proposals are refused, so that the target can catch up. Then the target is told to start an
-//! election at once. If it has not become the leader within an election timeout, the current leader continues.
+//! During a transfer, proposals are rejected so that the target can catch up. The leader then sends `TimeoutNow` to the
+//! target. If the target has not become the leader within an election timeout, the current leader continues.
 
 use crate::core::Core;
 use crate::error::Refusal;
@@ -15,9 +15,9 @@ use crate::types::{NodeId, ProposalId, Space};
 pub(crate) struct Transfer {
     /// The next leader.
     pub(crate) to: NodeId,
-    /// Tick at which it began.
+    /// Tick at which the transfer started.
     started: u64,
-    /// Whether the target was told to start an election and this message is not known to be lost.
+    /// Whether `TimeoutNow` was sent to the target and is not known to be lost.
     is_told: bool,
 }
 
@@ -78,15 +78,15 @@ impl Leader {
         }
     }
 
-    /// The most suitable member: the one with the highest match index, and among equal ones that with the lowest id.
+    /// The best transfer target: the member with the highest match index. Ties go to the lowest ID.
     pub(crate) fn best_target(&self, core: &Core) -> Option<NodeId> {
         let able = self.peers.iter().filter(|(id, _)| self.can_lead(core, **id));
         able.max_by_key(|(id, peer)| (peer.matched, std::cmp::Reverse(**id)))
             .map(|(id, _)| *id)
     }
 
-    /// Returns whether a member can become the leader: it must be a voter, answer, not be suspect, have disk space, and
-    /// not need a snapshot.
+    /// Returns whether a member can become the leader: it must be a responsive voter that is not suspect, has disk
+    /// space, and needs no snapshot.
     fn can_lead(&self, core: &Core, id: NodeId) -> bool {
         core.configuration().voters.contains(&id)
             && self.peers.get(&id).is_some_and(|peer| {
@@ -107,7 +107,7 @@ impl Leader {
         }
     }
 
-    /// The message that tells the target to start an election may have been lost.
+    /// Allows `TimeoutNow` to be sent again, because it may have been lost.
     pub(crate) fn retry_transfer(&mut self, from: NodeId) {
         if let Some(transfer) = &mut self.transfer
             && transfer.to == from
@@ -116,7 +116,7 @@ impl Leader {
         }
     }
 
-    /// Tells the target to start an election as soon as it has the whole log.
+    /// Sends `TimeoutNow` as soon as the target has the complete log.
     pub(crate) fn advance_transfer(&mut self, core: &mut Core) {
         let Some(transfer) = self.transfer else { return };
         if !self.can_lead(core, transfer.to) {

@@ -1,4 +1,4 @@
-//! Types for ids, terms and indices, so that signatures contain no bare integers.
+//! Newtypes for IDs, terms and indices, so that signatures contain no bare integers.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ macro_rules! id {
 }
 
 id! {
-    /// Id of a node, unique in its cluster and chosen by the operator (RNACOS_RAFT_NODE_ID). 0 stands for no node.
+    /// ID of a node, unique in its cluster and chosen by the operator (`RNACOS_RAFT_NODE_ID`). 0 means no node.
     NodeId
 }
 id! {
@@ -29,12 +29,12 @@ id! {
     Index
 }
 id! {
-    /// Random number chosen when a node joins with an empty data folder. A node with the same id but another
-    /// incarnation is another member, because it has lost the term, vote and entries of the earlier one.
+    /// Random number chosen when a node joins with an empty data directory. A node with the same ID but a different
+    /// incarnation is a different member, because it has lost the term, vote and entries of the earlier one.
     Incarnation
 }
 id! {
-    /// Number of a start within an incarnation. It is incremented and synced before the node sends any message.
+    /// Boot number within an incarnation. It is incremented and synced before the node sends any message.
     Boot
 }
 id! {
@@ -73,8 +73,8 @@ impl Term {
     }
 }
 
-/// Position and term of an entry. Two logs that contain entries with equal ids are equal up to them (paper §5.3, Log
-/// Matching).
+/// Index and term of an entry. Two logs that contain entries with the same ID are identical up to that entry (paper
+/// §5.3, Log Matching).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EntryId {
     /// Term of the leader that appended the entry.
@@ -96,7 +96,7 @@ impl EntryId {
 pub struct HardState {
     /// Highest term seen by this node.
     pub term: Term,
-    /// The candidate for which it voted in `term`.
+    /// The candidate that this node voted for in `term`.
     pub vote: Option<NodeId>,
     /// A lower bound of the commit index. It is only an optimisation and may be outdated.
     pub commit: Index,
@@ -111,7 +111,7 @@ pub struct LogBase {
     pub checksum: Checksum,
 }
 
-/// crc32 of an entry, computed over its fields, its payload and the checksum of the previous entry.
+/// CRC-32 of an entry, computed over its fields, its payload and the checksum of the previous entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Checksum(pub u32);
 

@@ -1,4 +1,4 @@
-//! Writes handed to the disk, and what their completion confirms.
+//! Tracks the writes submitted to the disk, and which entries their completion makes durable.
 
 use std::collections::VecDeque;
 
@@ -30,7 +30,7 @@ pub(crate) struct Writes {
     /// Term and vote in the last write that contains them, with its token.
     promise: (Term, Option<NodeId>),
     promise_token: Token,
-    /// End of the log after the last write handed to the disk. Later entries are part of the write being assembled.
+    /// End of the log after the last submitted write. Later entries are part of the write being assembled.
     submitted: Index,
 }
 
@@ -61,7 +61,7 @@ impl Writes {
         self.confirmed.0 + 1 == self.next.0
     }
 
-    /// Returns whether this term and vote were handed to the disk.
+    /// Returns whether this term and vote were submitted to the disk.
     pub(crate) fn is_promised(&self, term: Term, vote: Option<NodeId>) -> bool {
         self.promise == (term, vote)
     }
@@ -75,7 +75,7 @@ impl Writes {
         self.submitted
     }
 
-    /// Hands the write to the disk. After it, the log ends at `last`.
+    /// Submits the write being assembled. After this write, the log ends at `last`.
     pub(crate) fn submit(&mut self, promise: Option<(Term, Option<NodeId>)>, last: Index) -> Token {
         let token = self.next;
         self.next = Token(token.0 + 1);
@@ -100,7 +100,7 @@ impl Writes {
         self.submitted = last;
     }
 
-    /// Handles the confirmation of all writes up to `token`. Returns the index up to which the log is thereby durable.
+    /// Handles the completion of all writes up to `token`. Returns the index up to which the log is now durable.
     pub(crate) fn confirm(&mut self, token: Token) -> Option<Index> {
         assert!(token < self.next, "write {token} was confirmed but never issued");
         self.confirmed = self.confirmed.max(token);

@@ -1,6 +1,6 @@
-//! Whole clusters of the core in virtual time, from a seed: first everything breaks, then nothing does,
-//! and all must be well again. See `sim/invariants` for what is checked after every step, `sim/plan.rs`
-//! for what a seed decides, `sim/heal.rs` for the second phase.
+//! Deterministic simulation of entire clusters in virtual time. The first phase injects faults; in the second, the
+//! faults stop and the cluster must recover. See `sim/invariants` for the checks after every step, `sim/plan.rs` for
+//! the parameters derived from a seed, and `sim/heal.rs` for the second phase.
 //!
 //! ```text
 //! cargo test -p raft --test sim                                    what CI runs
@@ -11,8 +11,8 @@
 //! cargo test -p raft --test sim --features seeded-bugs seeded      the simulator finds its seeded bugs
 //! ```
 //!
-//! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not
-//! count. A batch in which one of the counted events never happened is void and fails.
+//! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not count. A batch
+//! fails if one of the counted events never occurred.
 
 mod sim {
     pub(crate) mod batch;
@@ -36,10 +36,10 @@ mod sim {
 use sim::batch::{self, Batch, env_number};
 use sim::world::Wish;
 
-/// Steps of a seed before it heals.
+/// Number of steps per seed before the healing phase.
 const STEPS: u64 = 5_000;
 
-/// Seeds that are the same in every run of CI, and those that are new.
+/// Number of seeds that are the same in every CI run, and (below) of seeds that differ in each run.
 const FIXED_SEEDS: u64 = 2_000;
 const FRESH_SEEDS: u64 = 600;
 
@@ -88,12 +88,12 @@ fn one_seed() {
     if let Err(violation) = outcome.result {
         panic!("seed {seed}: {}: {}", violation.invariant, violation.text);
     }
-    // The same seed is the same run.
+    // The same seed must produce the same run.
     let again = batch::run_seed(seed, steps, Wish::default());
     assert_eq!(format!("{:?}", outcome.counters), format!("{:?}", again.counters));
 }
 
-/// Each bug put into the simulated storage, state machine or runtime is found within CI's fixed seeds.
+/// Each bug injected into the simulated storage, state machine or runtime is detected within the fixed seeds of CI.
 #[test]
 fn seeded_bugs_around_the_core_are_found() {
     for bug in sim::bug::SimBug::ALL {
@@ -109,7 +109,7 @@ fn seeded_bugs_around_the_core_are_found() {
     }
 }
 
-/// The same for the bugs inside the core.
+/// Each bug injected into the core is detected within the fixed seeds of CI.
 #[cfg(feature = "seeded-bugs")]
 #[test]
 fn seeded_bugs_of_the_core_are_found() {

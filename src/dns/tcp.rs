@@ -1,4 +1,4 @@
-//! Questions over TCP (RFC 7766). Each message follows its length, and a connection may carry many.
+//! DNS queries over TCP (RFC 7766). Each message is prefixed with its length, and a connection may carry many.
 
 use std::io;
 use std::net::IpAddr;
@@ -17,10 +17,10 @@ use engine::metrics::DnsOutcome;
 use engine::shutdown::Shutdown;
 use engine::zone::{QUESTION_BYTES_MAX, Scratch, Transport};
 
-/// Maximum number of connections. A further one replaces the one that has been silent for the longest time, so that idle
-/// connections never keep an asker out. Their files are among those that the node reserves for itself.
+/// Maximum number of connections. An additional one evicts the longest-idle connection, so that idle connections never
+/// lock out a client. Their file descriptors are among those that the node reserves for itself.
 const CONNECTIONS_MAX: usize = 256;
-/// Time within which the next question must arrive and its answer must be taken.
+/// Timeout for receiving the next query and sending its response.
 const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Accepts connections; never returns.
@@ -42,7 +42,7 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks:
         {
             let (_, task) = open.swap_remove(silent);
             task.abort();
-            // Its file is closed before the next one is opened.
+            // Close the evicted socket before accepting the next connection.
             let _aborted = task.await;
             answerer.counters.evicted.fetch_add(1, Relaxed);
         }
@@ -58,13 +58,13 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks:
     }
 }
 
-/// A connection. It is counted while this exists.
+/// A DNS connection over TCP. It is counted as open until it is dropped.
 struct Connection {
     stream: TcpStream,
     asker: IpAddr,
     /// When the port was opened.
     began: Instant,
-    /// Time from `began` to the last question, or to the beginning of the connection.
+    /// Time from `began` to the last query, or to the start of the connection.
     heard_us: Arc<AtomicU64>,
     answerer: Arc<Answerer>,
 }
@@ -88,14 +88,14 @@ impl Connection {
         self.heard_us.store(since.as_micros() as u64, Relaxed);
     }
 
-    /// Returns why the connection ends.
+    /// Serves the connection and returns the error that ended it.
     async fn serve(mut self) -> io::Error {
         if let Err(error) = self.stream.set_nodelay(true) {
             return error;
         }
         loop {
             match timeout(EXCHANGE_WITHIN, self.exchange()).await {
-                // A large answer takes a fraction of a millisecond, and an asker may send thousands of questions at once.
+                // A large response takes a fraction of a millisecond, and a client may pipeline thousands of queries.
                 Ok(Ok(())) => tokio::task::yield_now().await,
                 Ok(Err(error)) => return error,
                 Err(late) => return late.into(),
@@ -116,7 +116,7 @@ impl Connection {
         self.stream.write_all(&framed).await
     }
 
-    /// The answer after its length. An idle connection keeps no memory for answers.
+    /// Builds the length-prefixed response. An idle connection retains no response buffer.
     fn answer(&self, message: &[u8]) -> io::Result<Vec<u8>> {
         let scratch = &mut Scratch::default();
         let outcome = self.answerer.answer(message, self.asker, Transport::Tcp, scratch);

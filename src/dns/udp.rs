@@ -1,5 +1,5 @@
-//! Questions over UDP. One task answers them in turn, so a flood occupies one worker at most. Their queue is the buffer of
-//! the socket, and the system drops what does not fit.
+//! DNS queries over UDP. One task handles them sequentially, so a flood occupies at most one worker. The socket buffer
+//! is their queue, and the OS drops any overflow.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -12,17 +12,17 @@ use engine::clock;
 use engine::metrics::DnsOutcome;
 use engine::zone::{Budgets, Scratch, Transport};
 
-/// Any datagram fits into the buffer, because Windows reports an error for one that does not.
+/// Large enough for any datagram, because Windows reports an error for one that exceeds the buffer.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
 
-/// Never returns.
+/// Serves UDP queries. Never returns.
 pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
     let (mut buffer, mut scratch) = (vec![0; DATAGRAM_BYTES_MAX], Scratch::default());
     let (mut budgets, began) = (Budgets::default(), clock::now());
     loop {
         let (length, asker) = match socket.recv_from(&mut buffer).await {
             Ok(received) => received,
-            // Windows reports here that an earlier asker has closed its port.
+            // Windows reports here that an earlier client has closed its port.
             Err(error) if error.kind() == ErrorKind::ConnectionReset => continue,
             Err(error) => {
                 tracing::debug!(%error, "failed to receive DNS query");

@@ -1,7 +1,7 @@
-//! Asks the admission before a handler runs, while the node is under pressure or has limits.
+//! Runs admission control before a handler, while the node is under pressure or has limits configured.
 //!
-//! A refused request still goes to its handler, which answers at once. So the refusal has the usual type of the answer: after an
-//! `ErrorResponse`, SDKs would repeat the request without a pause, and then connect anew.
+//! A rejected request still goes to its handler, which responds immediately, so the rejection has the usual response
+//! type. After an `ErrorResponse`, SDKs would retry without a delay and then reconnect.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -18,7 +18,7 @@ use crate::service::clients::busiest::Tally;
 use engine::error::{Error, Result};
 use engine::metrics::Grpc;
 
-/// Runs a handler when its request may start. `is_full` says that the node has no room for further requests.
+/// Runs a handler once its request is admitted. `is_full` means that the node has no capacity for additional requests.
 pub(super) async fn run(
     row: &'static Row,
     mut call: Call,
@@ -38,7 +38,7 @@ pub(super) async fn run(
     let arrival = Arrival {
         request: Request {
             client: client(&call),
-            // A password is only checked later. Whoever claims another name gains nothing by that.
+            // The password is verified later. A client gains nothing by claiming another user name.
             user: credentials
                 .login
                 .filter(|_| who.name().is_empty())
@@ -72,10 +72,10 @@ pub(super) async fn run(
     .await
 }
 
-/// Answer to requests beyond the bound of the node.
+/// Error message for requests that exceed the node's concurrency limit.
 pub(super) const TOO_MANY: &str = "too many concurrent requests, nothing was done";
 
-/// Whoever is charged for a request.
+/// The client that a request is accounted to.
 pub(super) fn client(call: &Call) -> Client {
     let address = guard::address(call);
     let mut proxies = call.services().node.trusted.proxies.iter();
@@ -87,7 +87,7 @@ pub(super) fn client(call: &Call) -> Client {
     }
 }
 
-/// True for the types of requests that change something.
+/// Whether this request type is a write.
 pub(super) fn is_write(name: &str) -> bool {
     matches!(
         name,
@@ -124,8 +124,8 @@ fn lifeline(name: &str, json: &[u8]) -> Option<Lifeline> {
     is_upkeep.then_some(Lifeline::Upkeep)
 }
 
-/// Takes a request out of those in flight while it waits. Otherwise waiting requests would keep up the pressure that they
-/// wait for.
+/// Excludes a request from the in-flight count while it waits. Otherwise waiting requests would sustain the pressure
+/// that blocks them.
 struct Waiting<'a>(&'a Grpc);
 
 impl<'a> Waiting<'a> {
@@ -167,7 +167,7 @@ mod tests {
         }
     }
 
-    /// A new row must be named here or among the writes.
+    /// Every new request type must be listed here or among the writes.
     #[test]
     fn every_request_is_a_read_or_a_write() {
         for row in crate::grpc::handlers::rows() {

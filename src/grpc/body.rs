@@ -18,13 +18,14 @@ use tokio::time::{Instant, timeout_at};
 
 use engine::clock;
 
-/// Time limit from the headers of a request to the end of its message. After it the stream is reset.
+/// Timeout from the headers of a request to the end of its message. When it expires, the stream is reset.
 pub(super) const BODY_WITHIN: Duration = Duration::from_secs(30);
-/// Maximum size of all requests that are being read or handled in this process. Beyond it, requests are refused.
+/// Maximum total size of the requests that this process is reading or handling. Additional requests are rejected.
 pub(super) const BODIES_BYTES_MAX: usize = 256 << 20;
-/// The same for one connection: three of the largest messages, so that no connection can use the whole budget.
+/// Maximum total size of one connection's requests: three of the largest messages, so that no connection can use the
+/// whole budget.
 pub(super) const CONNECTION_BODIES_BYTES_MAX: usize = 32 << 20;
-/// A message of up to this size is not counted if it arrives at once. Incomplete messages are always counted, even
+/// A message up to this size is not counted if it arrives in one piece. Incomplete messages are always counted, even
 /// small ones: otherwise a thousand unfinished streams of 64 KiB would use 64 MiB for a single connection. The
 /// flow-control windows do not prevent this, because they are released as bytes arrive.
 const SMALL_BYTES_MAX: usize = 64 << 10;
@@ -66,7 +67,7 @@ impl Room {
         }
     }
 
-    /// Reserves more memory until the message may have this size.
+    /// Grows the reservation to this size.
     pub(super) fn grow_to(&mut self, bytes: usize) -> Result<(), BodyError> {
         if bytes <= self.bytes {
             return Ok(());
@@ -121,7 +122,7 @@ pub(super) enum BodyError {
     /// The message is compressed in an unsupported way.
     #[error("unsupported message compression: only gzip is supported")]
     Encoding,
-    /// The compressed message is damaged or too long.
+    /// The compressed message is corrupt or too long.
     #[error("the compressed message is corrupt or larger than {0} bytes")]
     Compressed(usize),
     /// The memory budget is used up.
@@ -184,8 +185,8 @@ pub(super) async fn read_one(
     }
 }
 
-/// The next bytes of a stream, whose space in the flow-control window is released at once. The deadline is set when
-/// this has to wait for the first time, so requests that have already arrived need no timer.
+/// Reads the next bytes of a stream and immediately releases their flow-control capacity. The deadline is set on the
+/// first wait, so requests that have already arrived need no timer.
 async fn next_chunk(body: &mut RecvStream, deadline: &mut Option<Instant>) -> Result<Bytes, BodyError> {
     let here = poll_fn(|cx| Poll::Ready(body.poll_data(cx))).await;
     let chunk = match here {

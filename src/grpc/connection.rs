@@ -22,19 +22,19 @@ use engine::shutdown::Shutdown;
 pub struct Client {
     /// `<epochMillis>_<remoteIp>_<remotePort>`, known to the client and shown in consoles.
     pub id: Arc<str>,
-    /// Address of the connection's other end.
+    /// Remote address of the connection.
     pub remote: SocketAddr,
     /// Data sent by the client when it registered.
     pub setup: Setup,
-    /// Time of the registration, ms since the epoch.
+    /// Registration time, as Unix time in milliseconds.
     pub registered_ms: i64,
     pub(super) line: Arc<Line>,
     /// Time of the last message, as [`Line::age_ms`].
     heard_ms: AtomicU64,
     pub(super) pushes: Pushes,
-    /// The logins that the client has shown. They decide what it may be told of.
+    /// The credentials that the client has presented. They determine which pushes it may receive.
     pub(super) logins: ShownLogins,
-    /// True if something is withheld from the client until it has the rights for it.
+    /// True if pushes are withheld from the client until it has permission for them.
     pub(super) lacks_rights: AtomicBool,
     /// True once a lagging node has asked the client to move.
     pub(super) is_evacuated: AtomicBool,
@@ -46,8 +46,8 @@ pub struct Client {
 /// Data that a client sends when it registers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Setup {
-    /// The address that the client gives for itself, or the address of the socket if it gives none. Behind NAT, many
-    /// clients share the latter.
+    /// The address that the client reports, or the socket address if it reports none. Behind NAT, many clients share
+    /// the latter.
     pub client_ip: Box<str>,
     /// For example `Nacos-Java-Client:v2.5.1`.
     pub version: Box<str>,
@@ -62,7 +62,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// The value of a label. Upper and lower case are not distinguished in its name.
+    /// The value of a label. The name is case-insensitive.
     pub fn label(&self, name: &str) -> Option<&str> {
         let mut labels = self.labels.iter();
         labels
@@ -107,12 +107,11 @@ impl Client {
         }
     }
 
-    /// The state of type `T` kept for this client, created by `init` if there is none. It is dropped when the client is
-    /// unregistered, so everything that must end with the connection belongs here. `init` must not call this method
-    /// itself.
+    /// The state of type `T` for this client, created by `init` if there is none. It is dropped when the client is
+    /// unregistered, so all state that must end with the connection belongs here. `init` must not call this method.
     ///
-    /// Returns `None` if the client is already unregistered. Nothing may be kept for it then, and the request should be
-    /// answered with [`super::dispatch::Failure::unregistered`].
+    /// Returns `None` if the client is already unregistered. No state may be stored for it then, and the request should
+    /// fail with [`super::dispatch::Failure::unregistered`].
     pub fn extension<T: Any + Send + Sync>(&self, init: impl FnOnce() -> T) -> Option<Arc<T>> {
         let mut extensions = self.extensions();
         let extensions = extensions.as_mut()?;
@@ -174,13 +173,13 @@ impl Client {
 /// The connections of all registered clients of this node.
 #[derive(Debug)]
 pub struct Connections {
-    /// By the id of the line. Limited by the number of connections.
+    /// Clients by connection handle ID. Bounded by the number of connections.
     clients: Mutex<HashMap<u64, Arc<Client>>>,
-    /// Clients whose rights must be checked again, because something was withheld from them and they have shown another
-    /// login.
+    /// Clients whose permissions must be rechecked, because pushes were withheld from them and they have presented new
+    /// credentials.
     to_review: Mutex<Vec<Arc<Client>>>,
     metrics: Arc<Grpc>,
-    /// Begins when clients are to be disconnected.
+    /// Triggered when clients are to be disconnected.
     stopping: Shutdown,
 }
 
@@ -194,17 +193,17 @@ impl Connections {
         }
     }
 
-    /// All clients registered at the moment.
+    /// All currently registered clients.
     pub fn clients(&self) -> Vec<Arc<Client>> {
         self.lock().values().cloned().collect()
     }
 
-    /// The client with this connection id.
+    /// The client with this connection ID.
     pub fn find(&self, id: &str) -> Option<Arc<Client>> {
         self.lock().values().find(|client| &*client.id == id).cloned()
     }
 
-    /// The client has shown a login that it had not shown before on its connection.
+    /// Records that the client has presented credentials that are new on its connection.
     pub(super) fn has_shown_login(&self, client: &Arc<Client>) {
         let lacks = client.lacks_rights.load(Ordering::Acquire);
         if lacks && !client.is_to_be_reviewed.swap(true, Ordering::AcqRel) {
@@ -212,14 +211,14 @@ impl Connections {
         }
     }
 
-    /// Something was withheld from the client because of a request. Its rights are checked once more, since they may
-    /// have changed in the meantime.
+    /// Records that a request caused pushes to be withheld from the client. Its permissions are rechecked, since they
+    /// may have changed in the meantime.
     pub(super) fn withholds_from(&self, client: &Arc<Client>) {
         client.lacks_rights.store(true, Ordering::Release);
         self.has_shown_login(client);
     }
 
-    /// Clients whose rights must be checked again, since the last call.
+    /// Takes the clients that were queued for a permission recheck since the last call.
     pub(super) fn take_reviews(&self) -> Vec<Arc<Client>> {
         let clients = std::mem::take(&mut *self.reviews());
         for client in &clients {

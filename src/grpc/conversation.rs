@@ -33,26 +33,27 @@ use engine::listener::{GrpcStatus, Guest, UNIMPLEMENTED, refuse};
 pub(super) const UNARY_PATH: &str = "/Request/request";
 pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 
-/// Maximum time for which a request waits for the registration of its connection. SDKs send their first requests a few
+/// Maximum time that a request waits for its connection to be registered. SDKs send their first requests a few
 /// milliseconds after the setup, on streams that may overtake it.
 const REGISTRATION_WITHIN: Duration = Duration::from_millis(200);
 /// Maximum time for which a starting node holds a listen request of the Python SDK. After an outage, that SDK often connects twice
 /// within a second. If it closes the first connection with such a request in flight, it never listens again.
 const PYTHON_LISTEN_WITHIN: Duration = Duration::from_millis(100);
-/// Maximum time to send an answer to a client that reads slowly. After it the stream is reset.
+/// Timeout for sending a response to a slow client. When it expires, the stream is reset.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// Maximum size of a connection's answers that wait to be sent. Beyond it, the stream is reset.
+/// Maximum total size of a connection's unsent responses. Beyond it, the stream is reset.
 const ANSWERS_BYTES_MAX: usize = 16 << 20;
-/// Size of the pieces in which a delayed answer is sent.
+/// Size of the chunks in which a delayed response is sent.
 const PIECE_BYTES: usize = 16 << 10;
 
-/// One client connection.
+/// The gRPC session of one client connection.
 pub(super) struct Conversation {
     pub(super) gateway: Arc<Gateway>,
     pub(super) line: Arc<Line>,
     pub(super) id: Arc<str>,
     client: Mutex<Option<Arc<Client>>>,
-    /// Whether it has been registered before. If it is unregistered again, requests need not wait for a registration.
+    /// Whether the connection was ever registered. Once it is unregistered again, requests need not wait for a
+    /// registration.
     was_registered: AtomicBool,
     /// Notified when the connection is registered, or will never be.
     settled: Notify,
@@ -61,11 +62,11 @@ pub(super) struct Conversation {
     /// Messages for the stream. Set as soon as the stream opens, because the stream must also be ended if the client
     /// never registers.
     queue: Mutex<Option<Arc<MessageQueue>>>,
-    /// Budget for answers that wait to be sent, in KiB.
+    /// Budget for unsent responses, in KiB.
     answers: Semaphore,
     /// Budget for requests that are being read.
     pub(super) bodies: Budget,
-    /// Its requests that wait for their turn. `None` in tests of the layers below the handlers.
+    /// The connection's slot in the admission queue. `None` in tests of the layers below the handlers.
     seat: Option<Seat>,
 }
 
@@ -187,7 +188,7 @@ impl Conversation {
         let metrics = &self.gateway.metrics;
         let row = self.gateway.table.find(payload.type_name());
         let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
-        // Clients that are connected are served before new ones.
+        // Registered clients take priority over new ones.
         if is_full && (self.seat.is_none() || !self.is_registered()) {
             metrics.overrun.fetch_add(1, Ordering::Relaxed);
             return EncodedAnswer::error(code::OVER_THRESHOLD, admission::TOO_MANY).frame;
@@ -237,7 +238,7 @@ impl Conversation {
             );
         };
         let Some(client) = self.registered().await else {
-            // The Python SDK takes codes from 300 to 399 for a healthy connection. After a quick restart of its node, an
+            // The Python SDK treats codes 300 to 399 as a healthy connection. After a quick restart of its node, an
             // application without other requests would never register again.
             let code = match sender.is_python && name == HealthCheckRequest::TYPE {
                 true => code::FAILED,
@@ -269,7 +270,7 @@ impl Conversation {
         answer
     }
 
-    /// Waits briefly until a starting node can serve configs. Returns the refusal if it still cannot.
+    /// Waits briefly until a starting node can serve configs. Returns the error response if it still cannot.
     async fn wait_for_log(&self, name: &str, sender: Sender) -> Option<EncodedAnswer> {
         let readable = self.gateway.readiness.wait_until_log_readable();
         if !(sender.is_python && name == ConfigBatchListenRequest::TYPE) {
@@ -278,12 +279,12 @@ impl Conversation {
         if matches!(timeout(PYTHON_LISTEN_WITHIN, readable).await, Ok(Ok(()))) {
             return None;
         }
-        // After an `ErrorResponse`, it would send the next request at once.
+        // After an `ErrorResponse`, the SDK would send the next request immediately.
         let refusal = ConfigChangeBatchListenResponse::failed(code::STARTING, dispatch::STARTING);
         Some(EncodedAnswer::failed(nacos::frame(&refusal), true))
     }
 
-    /// Handles a refused request again. It counts as in flight, as the admission expects of every request.
+    /// Retries a rejected request. It counts as in flight, as admission control expects of every request.
     fn repeat(
         &self,
         row: &'static dispatch::Row,
@@ -354,9 +355,9 @@ impl Conversation {
         EncodedAnswer::framed(nacos::frame(&answer.answering(request.request_id)).into())
     }
 
-    /// Sends an answer and ends the stream.
+    /// Sends a response and ends the stream.
     async fn send(&self, mut respond: SendResponse<Bytes>, frame: Frame) {
-        // An error means that the client is gone and no answer is needed.
+        // An error means that the client has disconnected and needs no response.
         let Ok(mut stream) = respond.send_response(head(frame.is_compressed()), false) else {
             return;
         };
@@ -460,11 +461,11 @@ impl Guest for Conversation {
     }
 }
 
-/// What the HTTP/2 headers of a request say about its client.
+/// Client properties from the HTTP/2 headers of a request.
 #[derive(Clone, Copy)]
 struct Sender {
     is_python: bool,
-    /// Whether the answer may be compressed.
+    /// Whether the response may be compressed.
     takes_gzip: bool,
 }
 
@@ -477,7 +478,7 @@ fn is_python(headers: &HeaderMap) -> bool {
 struct RequestGuard<'a>(&'a Gateway);
 
 impl<'a> RequestGuard<'a> {
-    /// The flag is true if there are too many.
+    /// Starts counting a request. The flag is true if too many requests are in flight.
     fn begin(gateway: &'a Gateway) -> (RequestGuard<'a>, bool) {
         let before = gateway.metrics.in_flight.fetch_add(1, Ordering::Relaxed);
         (RequestGuard(gateway), before >= REQUESTS_MAX)
@@ -495,7 +496,7 @@ const NOT_A_PAYLOAD: GrpcStatus = GrpcStatus {
     message: "the message is not a Nacos payload",
 };
 
-/// The headers of every answer. With `uses_gzip`, each message says whether it is compressed.
+/// The headers of every response. With `uses_gzip`, each message indicates whether it is compressed.
 pub(super) fn head(uses_gzip: bool) -> Response<()> {
     let mut head = Response::new(());
     let grpc = HeaderValue::from_static("application/grpc");
@@ -513,7 +514,7 @@ fn ok_trailers() -> HeaderMap {
     trailers
 }
 
-/// A type name sent by a client, shortened for use in an answer.
+/// Truncates a type name sent by a client for use in a response.
 fn printable(name: &str) -> String {
     name.chars().take(128).collect()
 }

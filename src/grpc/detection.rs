@@ -1,4 +1,4 @@
-//! Detection of clients that have vanished or do not read.
+//! Detects clients that are unresponsive or have stopped reading.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -12,26 +12,26 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::connection::Client;
 use super::gateway::Gateway;
 
-/// Time without a message after which a client is asked whether it is alive. SDKs send something every five seconds.
+/// Idle time after which a client is sent a liveness probe. SDKs send a message every five seconds.
 pub(super) const SILENCE: Duration = Duration::from_secs(20);
-/// Time limit for the client's answer.
+/// Timeout for the client's response to a probe.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// A client is disconnected if it has read nothing for this long although data are waiting for it.
+/// A client is disconnected if it has read nothing for this long while data is pending for it.
 const STUCK_MAX: Duration = Duration::from_secs(300);
-/// Interval of the checks.
+/// Interval between liveness checks.
 const CHECK_EVERY: Duration = Duration::from_secs(3);
 
-/// What to do about a client.
+/// The action to take after checking a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LivenessAction {
     Fine,
     Ask,
-    /// The client was asked and still has time to answer.
+    /// The client was probed and still has time to respond.
     Wait,
     Close,
 }
 
-/// `asked` is the time since the client was asked, if it has not sent anything since then.
+/// `asked` is the time since the client was probed, if it has sent nothing since.
 fn verdict(silent: Duration, stuck: Duration, asked: Option<Duration>) -> LivenessAction {
     match asked {
         _ if stuck >= STUCK_MAX => LivenessAction::Close,
@@ -42,8 +42,8 @@ fn verdict(silent: Duration, stuck: Duration, asked: Option<Duration>) -> Livene
     }
 }
 
-/// When a client was asked, and when its last message before that had arrived, both as `Line::age_ms`. A message
-/// after the question has another time than the one before, as they are at least twenty seconds apart.
+/// When a client was probed, and when its last message before the probe arrived, both as `Line::age_ms`. Messages
+/// before and after the probe have different timestamps, because they are at least twenty seconds apart.
 #[derive(Clone, Copy, Debug)]
 struct LivenessCheck {
     at_ms: u64,
@@ -78,7 +78,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
     }
 }
 
-/// Checks one client. Returns when it was asked, if an answer is pending.
+/// Checks one client. Returns the time of the probe if a response is pending.
 fn check_client(
     gateway: &Gateway,
     client: &Client,
@@ -96,7 +96,7 @@ fn check_client(
         LivenessAction::Wait => asked,
         LivenessAction::Ask => {
             gateway.metrics.detections.fetch_add(1, Relaxed);
-            // Any message counts as an answer. If the question cannot even be sent, the client gets none and will be
+            // Any message counts as a response. If the probe cannot be sent, the client never receives it and will be
             // disconnected.
             let _ = client.push_unacknowledged(|id| ClientDetectionRequest {
                 request_id: Some(id),
@@ -113,7 +113,7 @@ fn check_client(
     }
 }
 
-/// The clients disconnected in one round. After a failure of the network there may be thousands, so the log gets a
+/// The clients disconnected in one round. After a network failure there may be thousands, so they are logged in a
 /// single line with a few examples.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Gone {
@@ -135,7 +135,7 @@ impl Gone {
         self.count += 1;
     }
 
-    /// The text for the log; `None` if no client was disconnected.
+    /// The log message; `None` if no client was disconnected.
     fn line(&self) -> Option<String> {
         let others = match self.count.saturating_sub(EXAMPLES_MAX) {
             0 => String::new(),

@@ -1,4 +1,4 @@
-//! Finds the handler for the type name of a request, and converts its result into an answer.
+//! Finds the handler for the type name of a request, and converts its result into a response.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -34,7 +34,7 @@ use engine::error::Error;
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
-/// A type of request and its handler. Handlers define their rows with `rows!`.
+/// A request type and its handler. Handlers define their rows with `rows!`.
 #[derive(Debug)]
 pub struct Row {
     /// Name of the type in the metadata of a payload.
@@ -50,13 +50,13 @@ pub struct Call {
     /// The request as received: headers, and the JSON from which the parsed request borrows.
     pub payload: Payload,
     pub(super) gateway: Arc<Gateway>,
-    /// Whether the answer may be compressed.
+    /// Whether the response may be compressed.
     pub(super) takes_gzip: bool,
     /// The user determined by the access check.
     pub(super) who: OnceLock<Identity>,
     /// See [`Caller::authorization`].
     pub(super) authorization: OnceLock<Authorization>,
-    /// Time for which the request has waited, or why it must not be carried out.
+    /// How long the request waited for admission, or why it must not be executed.
     pub(super) admitted: Result<Duration, Failure>,
 }
 
@@ -88,7 +88,7 @@ impl Call {
         }
     }
 
-    /// Fails if the request was refused for load. Nothing may be done for it before this call.
+    /// Fails if the request was shed due to load. Must be called before any work is done for the request.
     pub(super) fn may_start(&self) -> Result<(), Failure> {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
@@ -102,10 +102,10 @@ impl Call {
         Ok(())
     }
 
-    /// The same for requests with resources that only the service knows. Their refusals are recorded there.
+    /// Like `caller`, for requests whose resources are known only to the service layer, which records their denials.
     pub fn observed_caller(&self) -> Caller {
         let mut caller = self.caller();
-        // The access check has recorded clients without a login.
+        // The access check has already recorded clients without credentials.
         let is_recorded =
             caller.who != Identity::Nobody && self.gateway.access().is_some_and(|access| access.observes());
         caller.asked = is_recorded.then(|| {
@@ -119,7 +119,7 @@ impl Call {
         caller
     }
 
-    /// Restriction for lists of this kind in a namespace, according to the caller's permissions.
+    /// The filter for lists of this kind in a namespace, according to the caller's permissions.
     pub(super) fn visible(&self, kind: Kind, namespace: &NamespaceId) -> Result<Visible, Failure> {
         let access = self
             .gateway
@@ -134,12 +134,12 @@ impl Call {
         visible.map_err(super::guard::refused)
     }
 
-    /// What the client may be told of over its connection.
+    /// The permissions that determine which pushes the client may receive on its connection.
     pub(super) fn rights(&self) -> Rights<'_> {
         Rights::of(self.gateway.access(), &self.client)
     }
 
-    /// Compresses JSON for [`Call::answer_with`] if the client takes that. Returns false if there was nothing to do.
+    /// Compresses JSON for [`Call::answer_with`] if the client accepts gzip. Returns false if there was nothing to do.
     pub(super) async fn compress(&self, json: &SharedJson) -> bool {
         let is_needed = self.takes_gzip && json.awaits_compression();
         if is_needed {
@@ -149,7 +149,7 @@ impl Call {
         is_needed
     }
 
-    /// A successful answer with one more field, whose JSON is already encoded.
+    /// A successful response with one additional field, whose JSON is already encoded.
     pub(super) fn answer_with(&self, answer: &impl Message, name: &str, json: &SharedJson) -> EncodedAnswer {
         EncodedAnswer::framed(Frame::with(answer, name, json, self.takes_gzip))
     }
@@ -161,9 +161,9 @@ impl Call {
         let _first = authorization.map(|authorization| self.authorization.set(authorization));
     }
 
-    /// Returns whether this node has applied everything that was acknowledged before it started. Before that, "not
-    /// found" may be wrong, and clients delete their local copies when they get it. So the answer must be
-    /// [`Failure::starting`] instead. (A node that finds no leader begins to serve after a while even though this is
+    /// Returns whether this node has applied everything that was acknowledged before it started. Until then, "not
+    /// found" may be wrong, and clients delete their local copies when they receive it, so the response must be
+    /// [`Failure::starting`] instead. (A node that finds no leader starts serving after a while even though this is
     /// false.)
     pub fn node_is_current(&self) -> bool {
         self.gateway.readiness.is_current()
@@ -173,21 +173,21 @@ impl Call {
 /// A failed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// Sent in the answer type of the request, with `resultCode` 500. The client treats it as a regular answer.
+    /// Sent in the response type of the request, with `resultCode` 500. The client treats it as a regular response.
     Answer {
         /// `errorCode`
         code: i32,
-        /// Text for the client.
+        /// Error message for the client.
         message: String,
     },
-    /// For requests about configs, sent as an `ErrorResponse` with the code in `resultCode`. Clients throw an
-    /// exception, retry, and then switch to another node. Other requests are answered as with [`Failure::Answer`],
-    /// unless the client is not registered: a naming client that switches nodes removes and registers its instances
-    /// again, which would not solve the problem.
+    /// For config requests, sent as an `ErrorResponse` with the code in `resultCode`. Clients throw an exception,
+    /// retry, and then switch to another node. Other requests are treated as with [`Failure::Answer`], unless the
+    /// client is not registered: a naming client that switches nodes removes and re-registers its instances, which
+    /// would not solve the problem.
     Exception {
         /// `resultCode` and `errorCode`
         code: i32,
-        /// Text for the client.
+        /// Error message for the client.
         message: String,
     },
 }
@@ -223,7 +223,7 @@ impl Failure {
         [code::STARTING, code::OVER_THRESHOLD].contains(code)
     }
 
-    /// The failure as an answer of type `R`.
+    /// Converts the failure into a response of type `R`.
     ///
     /// # Errors
     /// The `ErrorResponse` to be sent instead.
@@ -240,7 +240,7 @@ impl Failure {
         }
     }
 
-    /// Encodes the failure as the answer to a request whose answer type is `R`.
+    /// Encodes the failure as the response to a request whose response type is `R`.
     fn render<'a, R: Response<'a>>(self, request_id: Option<Text<'a>>) -> Bytes {
         match self.into_response::<R>() {
             Ok(answer) => nacos::frame(&answer.answering(request_id)),
@@ -260,19 +260,19 @@ impl From<Error> for Failure {
     }
 }
 
-/// An encoded answer.
+/// An encoded response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodedAnswer {
     /// The complete gRPC message.
     pub(super) frame: Frame,
     /// Whether the request succeeded, for the counters.
     pub(super) succeeded: bool,
-    /// Whether it was refused, and may succeed later.
+    /// Whether the request was rejected but may succeed later.
     pub(super) is_temporary: bool,
 }
 
 impl EncodedAnswer {
-    /// Encodes a result as an answer of type `R`, or as an `ErrorResponse`.
+    /// Encodes a result as a response of type `R`, or as an `ErrorResponse`.
     pub fn of<'a, R: Response<'a>>(
         result: Result<R, Failure>,
         request_id: Option<Text<'a>>,
@@ -286,7 +286,7 @@ impl EncodedAnswer {
         }
     }
 
-    /// A successful answer that is already encoded.
+    /// A successful response that is already encoded.
     pub(super) fn framed(frame: Frame) -> EncodedAnswer {
         EncodedAnswer {
             frame,
@@ -295,7 +295,7 @@ impl EncodedAnswer {
         }
     }
 
-    /// The answer of a node that has not loaded its data yet.
+    /// The response of a node that has not loaded its data yet.
     pub(super) fn starting() -> EncodedAnswer {
         EncodedAnswer::error(code::STARTING, STARTING)
     }
@@ -319,7 +319,7 @@ impl EncodedAnswer {
     }
 }
 
-/// All types of requests with a handler.
+/// All request types that have a handler.
 #[derive(Debug)]
 pub(super) struct Table {
     rows: Vec<&'static Row>,
@@ -344,7 +344,8 @@ impl Table {
     }
 }
 
-/// Counts a request, and runs its handler when it may start. `is_full` says that the node has no room for further requests.
+/// Counts a request and runs its handler once it is admitted. `is_full` means that the node has no capacity for
+/// additional requests.
 pub(super) async fn run(
     row: &'static Row,
     call: Call,
@@ -374,7 +375,7 @@ pub(super) async fn run(
     answer
 }
 
-/// Runs a handler. If it panics, the client gets an error as an answer.
+/// Runs a handler. If it panics, the client receives an error response.
 pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
     let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
@@ -409,8 +410,8 @@ impl Future for Caught {
 /// Defines rows of the table: `Request => Response: handler`, where the handler is `async fn(&Call, Request<'_>) ->
 /// Result<Response<'_>, Failure>`.
 ///
-/// The generated code parses the JSON (a body that cannot be parsed is answered with 502), repeats the request id, and
-/// converts a failure into an answer. The type name of the request is also the label of its metrics.
+/// The generated code parses the JSON (responding with 502 if it is malformed), echoes the request ID, and converts a
+/// failure into a response. The type name of the request is also the label of its metrics.
 macro_rules! rows {
     ($($request:ident => $response:ident: $handler:path;)*) => {
         &[$($crate::grpc::dispatch::Row {
@@ -434,7 +435,7 @@ macro_rules! rows {
 
 pub(super) use rows;
 
-/// The answer to a body that does not match its type.
+/// The response to a body that does not match its type.
 pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedAnswer {
     let kind = call.payload.type_name();
     call.gateway
@@ -442,7 +443,7 @@ pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedAnswer {
     EncodedAnswer::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
 }
 
-/// Text sent by a node that has not loaded its data yet.
+/// Error message of a node that has not loaded its data yet.
 pub(super) const STARTING: &str = "Server is starting,please try later.";
 
 /// Returns whether the request needs data from the log. Such requests are only answered after this node has caught up.
@@ -450,7 +451,7 @@ pub(super) fn is_about_configs(name: &str) -> bool {
     name.starts_with("Config")
 }
 
-/// Types of requests that only nodes of the Java server send to each other.
+/// Whether this request type is only sent between nodes of the Java server.
 pub(super) fn is_node_only(name: &str) -> bool {
     matches!(
         name,

@@ -1,7 +1,8 @@
 //! Asks the clients of a lagging node to move to another one.
 //!
-//! A 503 does not move an SDK, and a closed connection would cost a client that knows only this node its instances. Such a
-//! client comes back after each request, on a new connection. So the back-off belongs to its address and application.
+//! A 503 does not make an SDK switch nodes, and closing the connection would remove the instances of a client that
+//! knows only this node. Such a client returns on a new connection after each request, so the backoff is tracked per
+//! address and application.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -16,22 +17,23 @@ use super::gateway::Gateway;
 use super::moving::move_in_batches;
 use engine::clock;
 
-/// Interval of the checks for clients that are due.
+/// Interval between checks for clients that are due to be asked.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Time between the first and the second request to a client. It doubles with each further one.
+/// Delay between the first and the second request to a client. It doubles with each additional request.
 const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
-/// Address of the connection, reported address, and name of the application.
+/// Remote address, reported address and application name.
 type Application = (IpAddr, Box<str>, Box<str>);
 
-/// When each application is asked next, and the back-off that led there. Limited by the applications that were connected
-/// within [`BACKOFF_MAX`].
+/// Per application, the time of the next request and the current backoff. Bounded by the applications that were
+/// connected within [`BACKOFF_MAX`].
 #[derive(Debug, Default)]
 struct Backoffs(HashMap<Application, (Instant, Duration)>);
 
 impl Backoffs {
-    /// Whether the application is asked in the round that began at `now`. All its connections get the same answer.
+    /// Whether the application is asked in the round that started at `now`. The result is the same for all its
+    /// connections.
     fn is_due(&mut self, application: Application, now: Instant) -> bool {
         let (next, backoff) = self.0.entry(application).or_insert((now, Duration::ZERO));
         if *next <= now {
@@ -46,7 +48,7 @@ impl Backoffs {
     }
 }
 
-/// Never returns.
+/// Asks clients to move while the node is lagging. Never returns.
 pub(super) async fn run(gateway: Arc<Gateway>) {
     let is_lagging = || gateway.readiness.is_lagging();
     loop {

@@ -1,15 +1,15 @@
-//! An encoded message on its way to a client. A piece that is the same for many clients is shared.
+//! An encoded outgoing message. A chunk that is identical for many clients is shared between them.
 
 use bytes::Bytes;
 use proto::nacos::{self, Message};
 
 use engine::shared_json::SharedJson;
 
-/// JSON smaller than this is copied into each message. So a message that fits into one HTTP/2 frame is sent in one, as by
-/// Nacos: nginx-nacos-upstream cannot read it otherwise.
+/// JSON smaller than this is copied into each message, so that a message that fits into one HTTP/2 frame is sent in
+/// one, as Nacos does. nginx-nacos-upstream cannot read it otherwise.
 const COPIED_BELOW: usize = 16 << 10;
 
-/// A gRPC message with its prefix, in pieces that are sent one after the other.
+/// A gRPC message with its prefix, as chunks that are sent in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Frame([Bytes; 3]);
 
@@ -20,8 +20,8 @@ impl From<Bytes> for Frame {
 }
 
 impl Frame {
-    /// A message with one more field, whose JSON is already encoded. With `takes_gzip`, the message is compressed if
-    /// [`SharedJson::compress`] was called.
+    /// A message with one additional field, whose JSON is already encoded. With `takes_gzip`, the message is compressed
+    /// if [`SharedJson::compress`] was called.
     pub(super) fn with<M: Message>(message: &M, name: &str, json: &SharedJson, takes_gzip: bool) -> Frame {
         let Some(large) = json.large() else {
             return match json.rest().len() {
@@ -35,7 +35,7 @@ impl Frame {
         Frame(compressed.unwrap_or_else(|| [head, large.clone(), tail.into()]))
     }
 
-    /// True if the prefix says that the message is compressed. Only meaningful before anything was taken.
+    /// True if the prefix marks the message as compressed. Only meaningful before any bytes are consumed.
     pub(super) fn is_compressed(&self) -> bool {
         let [first, ..] = &self.0;
         first.first() == Some(&1)
@@ -51,7 +51,7 @@ impl Frame {
         left.map_or_else(Bytes::new, |piece| piece.split_to(max.min(piece.len())))
     }
 
-    /// The pieces that are not empty.
+    /// The non-empty chunks.
     pub(super) fn into_pieces(self) -> impl Iterator<Item = Bytes> {
         self.0.into_iter().filter(|piece| !piece.is_empty())
     }

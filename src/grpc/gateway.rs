@@ -34,9 +34,9 @@ pub struct Gateway {
     pub(super) metrics: Arc<Grpc>,
     /// Budget for requests that are being read.
     pub(super) bodies: Budget,
-    /// Begins when clients are to be disconnected.
+    /// Triggered when clients are to be disconnected.
     pub(super) stopping: Shutdown,
-    /// Whether large messages are compressed for clients that offer it.
+    /// Whether large messages are compressed for clients that accept compression.
     compresses: bool,
     /// Addresses whose malformed requests were logged recently.
     nonsense: Failures<IpAddr>,
@@ -54,8 +54,8 @@ pub fn counters() -> Grpc {
 }
 
 impl Gateway {
-    /// Serves requests with `services` until `stopping` begins. With `compresses`, large messages are compressed for
-    /// clients that offer it.
+    /// Serves requests with `services` until `stopping` is triggered. With `compresses`, large messages are compressed
+    /// for clients that accept compression.
     pub fn new(services: Arc<Services>, compresses: bool, stopping: Shutdown) -> Arc<Gateway> {
         let metrics = services.operation.metrics.grpc.clone();
         let table = Table::new(handlers::rows());
@@ -120,19 +120,19 @@ impl Gateway {
         self.services.as_ref().map(|services| &*services.access)
     }
 
-    /// True if the answers on a stream with these headers may be compressed with gzip.
+    /// True if responses on a stream with these headers may be compressed with gzip.
     pub(super) fn may_compress(&self, headers: &HeaderMap) -> bool {
         let lists = headers.get_all("grpc-accept-encoding").into_iter();
         let mut offered = lists.flat_map(|list| list.as_bytes().split(|byte| *byte == b','));
         self.compresses && offered.any(|name| name.trim_ascii() == b"gzip")
     }
 
-    /// What the node knows of its clients; `None` without services.
+    /// The node's information about its clients; `None` without services.
     pub(super) fn clients(&self) -> Option<&Clients> {
         self.services.as_ref().map(|services| &*services.clients)
     }
 
-    /// Called after a client has registered and got its answer.
+    /// Called after a client has registered and received its response.
     pub(super) fn registered(&self, client: &Arc<Client>) {
         if self.services.is_some() {
             handlers::registered(client, self);
@@ -157,7 +157,7 @@ impl Gateway {
         self.complain(remote, "sent a malformed message", why);
     }
 
-    /// Logs a client's mistake once a minute for each address.
+    /// Logs a client error, at most once a minute per address.
     pub(super) fn complain(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
         if let Some(silent) = self.nonsense.note(remote.ip(), clock::now()) {
             warn!(%remote, silent, "client {what}: {why}");

@@ -33,14 +33,15 @@ const FORBIDDEN: i32 = 403;
 
 /// Defines the permissions that a type of request needs.
 pub(super) trait Guarded {
-    /// True if anybody may send the request. SDKs send no login with it, so it does not say who the client is.
+    /// True if the request needs no authentication. SDKs send no credentials with it, so it does not identify the
+    /// client.
     const IS_OPEN: bool = false;
 
-    /// Calls `check` for each resource that the request uses, and stops at the first refusal.
+    /// Calls `check` for each resource that the request uses, and stops at the first denial.
     fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied>;
 
-    /// Like [`Guarded::needs`], for a request about many resources whose handler leaves out those that the client may
-    /// not use: refused only if nothing is left.
+    /// Like [`Guarded::needs`], for a multi-resource request whose handler omits the resources that the client may not
+    /// use. The request is denied only if none remain.
     fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
         self.needs(check)
     }
@@ -49,8 +50,8 @@ pub(super) trait Guarded {
 /// Checks a single permission.
 pub(super) type Check<'c> = dyn FnMut(Needs<'_>) -> Result<(), Denied> + 'c;
 
-/// Identifies the user and checks the permissions for the request. While logins are not required, the request is allowed
-/// in any case, and recorded if it would be refused.
+/// Identifies the user and checks the permissions for the request. While authentication is not required, the request is
+/// always allowed, and is recorded if it would be denied.
 pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Failure> {
     call.may_start()?;
     let Some(access) = call.gateway.access() else {
@@ -65,7 +66,7 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
     Ok(())
 }
 
-/// Returns the client, and whether it has sent a password instead of a token.
+/// Returns the client's identity, and whether it sent a password instead of a token.
 async fn identify_and_check<R: Guarded>(
     call: &Call,
     access: &Access,
@@ -78,7 +79,8 @@ async fn identify_and_check<R: Guarded>(
     let credentials = credentials(&call.payload);
     if R::IS_OPEN {
         if credentials.token.is_some() {
-            // Refused or not, the request is served. A valid login counts for what the client has subscribed to.
+            // The request is served even if authentication fails. Valid credentials apply to the client's
+            // subscriptions.
             let _ = identify(call, access, &credentials).await;
         } else {
             bugs::request_without_login(&call.client.logins);
@@ -90,7 +92,7 @@ async fn identify_and_check<R: Guarded>(
             Ok(who) => {
                 let mut permits = |needs: Needs<'_>| access.permit(&who, &needs);
                 let permitted = match is_observed {
-                    // Operators must learn of everything that will be left out.
+                    // Operators must be informed of every resource that will be omitted.
                     true => request.needs(&mut permits),
                     false => request.needs_some(&mut permits),
                 };
@@ -117,7 +119,7 @@ async fn identify_and_check<R: Guarded>(
     Ok((who, credentials.token.is_none()))
 }
 
-/// Identifies the user, and remembers the login for the connection.
+/// Identifies the user and stores the credentials for the connection.
 async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -> Result<Identity, Denied> {
     let shown = &call.client.logins;
     let (who, is_new) = access.identify_on(shown, credentials, address(call)).await?;
@@ -127,7 +129,7 @@ async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -
     Ok(who)
 }
 
-/// Records that a part of the request was left out, because the client may not use it.
+/// Records that a part of the request was omitted because the client lacks permission for it.
 pub(super) fn note_left_out(call: &Call) {
     let who = call.who.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access() {
@@ -147,7 +149,7 @@ fn refusable<'a>(call: &'a Call, user: &'a str) -> Refusable<'a> {
     }
 }
 
-/// True if the request contains a login, valid or not.
+/// True if the request contains credentials, valid or not.
 pub(super) fn brings_login(call: &Call) -> bool {
     let credentials = credentials(&call.payload);
     credentials.token.is_some() || credentials.login.is_some()
@@ -157,7 +159,8 @@ pub(super) fn address(call: &Call) -> IpAddr {
     call.client.remote.ip().to_canonical()
 }
 
-/// The answer to a client without the necessary permission. While the node knows no users, clients try another node.
+/// The response to a client without the required permission. While the node has no user data, clients are made to try
+/// another node.
 pub(super) fn refused(denied: Denied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();
@@ -178,8 +181,8 @@ pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
     }
 }
 
-/// Checks access to a config, with its name parsed as the handler does. An invalid name needs the permission for all
-/// configs; the handler refuses it afterwards.
+/// Checks access to a config, parsing its name as the handler does. An invalid name requires permission for all
+/// configs; the handler rejects it afterwards.
 fn config(
     tenant: &str,
     group: &str,
@@ -224,7 +227,7 @@ fn service(
     }
 }
 
-/// The name in a specification or card, which decides what is written. Empty if there is none.
+/// The name in a specification or card, which determines the resource that is written. Empty if there is none.
 fn name_in(json: &Json<'_>) -> String {
     let fields = json
         .0
@@ -236,15 +239,15 @@ fn name_in(json: &Json<'_>) -> String {
     name.unwrap_or_default().to_owned()
 }
 
-/// Checks access to something of the AI registry.
+/// Checks access to an AI registry resource.
 fn registered(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
     check(Needs::Resource(Resource::ai(&namespace, name), action))
 }
 
-/// Checks a pattern of a fuzzy watch, `namespace>>group>>name`. The client is only told of the matches that it may read,
-/// so it is refused only if there can be none.
+/// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it may read,
+/// so it is denied only if there can be none.
 pub(super) fn pattern(text: &str, kind: Kind, check: &mut Check<'_>) -> Result<(), Denied> {
     let mut parts = text.split(">>");
     let (namespace, group) = (parts.next().unwrap_or_default(), parts.next());
@@ -315,7 +318,7 @@ impl Guarded for ConfigBatchListenRequest<'_> {
 
     fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
         check(Needs::Login)?;
-        // Whoever no longer listens needs no permission.
+        // Removing a listener needs no permission.
         if !self.listen {
             return Ok(());
         }

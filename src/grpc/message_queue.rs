@@ -1,9 +1,9 @@
 //! Queue of messages for a client's stream.
 //!
-//! A message is passed directly to HTTP/2 if the client's flow-control window has room for it, without waking another
-//! task. Otherwise it waits here, and the stream's task sends it later. The queue is deliberately small. When it is
-//! full, the sender gets *busy* and tries again later with the data that are current then. So a slow client gets fewer
-//! but newer messages, and its memory use is limited.
+//! A message is passed directly to HTTP/2 if the client's flow-control window has capacity for it, without waking
+//! another task. Otherwise it is queued, and the stream's task sends it later. The queue is deliberately small. When it
+//! is full, the sender gets *busy* and retries later with the latest data. A slow client therefore receives fewer but
+//! newer messages, and its memory use is bounded.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -44,8 +44,8 @@ struct State {
     waiting_bytes: usize,
     /// Bytes passed to HTTP/2.
     sent_bytes: u64,
-    /// Whether a part of the first waiting message was already sent. The stream must be reset in this case, instead of
-    /// being ended regularly.
+    /// Whether the first queued message was partially sent. In that case the stream must be reset instead of ended
+    /// gracefully.
     is_amid: bool,
     /// Time since which a message has been waiting, as [`Line::age_ms`].
     waiting_since_ms: u64,
@@ -56,7 +56,7 @@ struct State {
 /// Reason why a message was not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NotTaken {
-    /// The client does not read at the moment.
+    /// The client is not currently reading.
     Busy,
     /// The stream has ended.
     Gone,
@@ -80,8 +80,8 @@ impl MessageQueue {
         }
     }
 
-    /// Sends a message at once or as soon as there is room. Messages are sent in the order of the calls. Returns the
-    /// end of the message, for [`MessageQueue::sent`].
+    /// Sends a message immediately, or as soon as there is capacity. Messages are sent in call order. Returns the end
+    /// position of the message, for [`MessageQueue::sent`].
     ///
     /// # Errors
     /// The message was not accepted and will not be sent.
@@ -113,7 +113,7 @@ impl MessageQueue {
         Ok(Position(state.sent_bytes + state.waiting_bytes as u64))
     }
 
-    /// Completes when HTTP/2 has got everything up to this position, or when the stream has ended.
+    /// Completes when everything up to this position has been passed to HTTP/2, or when the stream has ended.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -157,8 +157,8 @@ impl MessageQueue {
                         state.stream = None;
                         return Poll::Ready(());
                     }
-                    // `sender` is not set here, so new messages will not wake this task: it has to wait for room in the
-                    // window first.
+                    // `sender` is not set here, so new messages will not wake this task: it must first wait for window
+                    // capacity.
                     Poll::Pending => return Poll::Pending,
                 }
             }

@@ -1,4 +1,4 @@
-//! Asks clients which configs they hold (`ClientConfigMetricRequest`).
+//! Queries clients for their cached configs (`ClientConfigMetricRequest`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,18 +11,18 @@ use super::connection::{Client, Connections};
 use crate::service::clients::Metered;
 use domain::model::address;
 
-/// Time limit for the client's answer. It must be shorter than the time limit of the node that asks this one.
+/// Timeout for the client's response. It must be shorter than the timeout of the node that queries this one.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// Maximum number of clients asked per address. Behind NAT there may be thousands.
+/// Maximum number of clients queried per address. Behind NAT there may be thousands.
 const CLIENTS_MAX: usize = 100;
-/// Maximum size of all answers together. Further answers are omitted.
+/// Maximum total size of the responses. Additional responses are omitted.
 const ANSWERS_BYTES_MAX: usize = 4 << 20;
 
 /// The configs in the client's memory, and those in its files.
 const KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 
 impl Client {
-    /// Returns whether the question applies to this client. SDKs also have connections for naming, which they label as
+    /// Returns whether the query applies to this client. SDKs also have connections for naming, which they label as
     /// such.
     fn is_metered(&self, ip: &str) -> bool {
         let is_there = address::same_host(&self.setup.client_ip, ip)
@@ -44,12 +44,12 @@ impl Client {
             metrics_keys: asked,
             ..ClientConfigMetricRequest::default()
         });
-        // A client that does not answer or does not know the question is omitted.
+        // A client that does not respond or does not support the request is omitted.
         answer.await.ok().map(Vec::from)
     }
 }
 
-/// The answers of all clients with an address, by the name that each gives itself (usually a random id).
+/// The responses of all clients at an address, keyed by the name that each client reports (usually a random ID).
 pub(super) async fn config_metrics(clients: &Connections, asked: &Metered) -> BTreeMap<String, Value> {
     let mut metered = clients.clients();
     metered.retain(|client| client.is_metered(&asked.ip));

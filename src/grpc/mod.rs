@@ -18,11 +18,11 @@
 //!   *busy* instead of blocking.
 //! - `frame`: messages that share a large list or config with those for other clients.
 //! - [`dispatch`]: the table of request types. `handlers` contains its rows.
-//! - `admission`: delays requests under pressure, and by limits.
-//! - `moving`: asks clients to switch to another node. `metering` asks them which configs they hold.
-//! - `detection`: finds clients that are silent or do not read. `service::readiness` decides when clients
-//!   are served at all.
-//! - `rights`: ends subscriptions after the client has lost the permission for them.
+//! - `admission`: delays requests under pressure or when limits apply.
+//! - `moving`: asks clients to switch to another node. `metering` queries their cached configs.
+//! - `detection`: finds clients that are unresponsive or have stopped reading. `service::readiness` decides when
+//!   clients are served at all.
+//! - `rights`: withholds pushes after the client has lost the permission for them.
 //!
 //! Except for `handlers`, which call services, this module must not know what a config or a service is.
 

@@ -19,9 +19,9 @@ use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::metrics::Grpc;
 
-/// Number of clients moved at a time, to limit the load on the nodes that take them.
+/// Number of clients moved at a time, to limit the load on the receiving nodes.
 const BATCH: usize = 100;
-/// Between two batches.
+/// Delay between batches.
 const PAUSE: Duration = Duration::from_millis(200);
 
 impl Client {
@@ -102,7 +102,7 @@ impl Connected for Connections {
     }
 }
 
-/// Asks these clients to move, as long as `is_wanted` holds.
+/// Asks these clients to move, as long as `is_wanted` returns true.
 pub(super) async fn move_in_batches(
     clients: &[Arc<Client>],
     to: Option<&Destination>,

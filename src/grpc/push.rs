@@ -24,11 +24,11 @@ const WAITING_ACKS_MAX: usize = 1_024;
 /// both machines.
 const READ_PER_SECOND: u64 = 32 << 10;
 
-/// Reason why a push failed, as far as this node knows. In all cases the caller decides whether to try again, with the
-/// data that are current then.
+/// Reason why a push failed, as far as this node knows. In all cases the caller decides whether to retry with the
+/// latest data.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushError {
-    /// The client does not read at the moment. Nothing was sent.
+    /// The client is not currently reading. Nothing was sent.
     #[error("the client reads too slowly")]
     Busy,
     /// No acknowledgement arrived in time. The client may nevertheless have handled the push.
@@ -37,9 +37,9 @@ pub enum PushError {
     /// The client could not handle the push.
     #[error("the client returned error {code}: {message}")]
     Refused {
-        /// `errorCode` of the client's answer.
+        /// `errorCode` of the client's response.
         code: i32,
-        /// Text of the client's answer.
+        /// Error message of the client's response.
         message: String,
     },
     /// The client is no longer connected, so a retry is useless.
@@ -57,24 +57,24 @@ pub(super) struct Pushes {
 
 #[derive(Debug, Default)]
 struct Acks {
-    /// The last request id. Ids are numbers from 1, unique within a connection.
+    /// The last request ID. IDs start at 1 and are unique within a connection.
     last: u64,
-    /// Pushes that wait for an answer. An entry is removed together with its waiter.
+    /// Pushes that await a response. An entry is removed together with its waiter.
     waiting: HashMap<u64, Waiting>,
     ended: bool,
 }
 
-/// What a waiting push needs from the client's answer.
+/// The part of the client's response that a pending push needs.
 #[derive(Debug)]
 enum Waiting {
     /// Only the acknowledgement.
     Ack(oneshot::Sender<Result<(), PushError>>),
-    /// The JSON of the answer.
+    /// The JSON of the response.
     Body(oneshot::Sender<Result<Bytes, PushError>>),
 }
 
 impl Waiting {
-    /// Passes on the result. The receiver may have given up.
+    /// Delivers the result. The receiver may have been dropped.
     fn complete(self, outcome: Result<&[u8], PushError>) {
         match self {
             Waiting::Ack(waiter) => drop(waiter.send(outcome.map(drop))),
@@ -84,11 +84,11 @@ impl Waiting {
 }
 
 impl Client {
-    /// Pushes a message and waits until the client has acknowledged it. `message` creates it with the given request id.
-    /// Several pushes may be pending; they are sent in the order of the calls.
+    /// Pushes a message and waits until the client has acknowledged it. `message` creates it with the given request ID.
+    /// Several pushes may be pending; they are sent in call order.
     ///
-    /// The time for the acknowledgement begins when the last byte was sent, and increases with the size. So a client
-    /// that is still reading does not time out.
+    /// The acknowledgement timeout starts when the last byte has been sent, and grows with the message size, so a
+    /// client that is still reading does not time out.
     ///
     /// # Errors
     /// See [`PushError`].
@@ -129,15 +129,15 @@ impl Client {
         let begun = self
             .pushes
             .begin(|id| Frame::with(&message(id), name, &json, takes_gzip))?;
-        // The client needs as long to parse a list that was compressed.
+        // Compression does not reduce the time that the client needs to parse the list.
         let bytes = begun.sent.bytes.max(json.size_bytes() as u64);
         drop(json);
         let late = self.pushes.is_late(Sent { bytes, ..begun.sent }, ack_within);
         self.await_answer(late, begun).await
     }
 
-    /// Sends a question to the client and returns the JSON of its answer. The time limit `within` begins with this
-    /// call, because somebody waits for the answer.
+    /// Sends a request to the client and returns the JSON of its response. The timeout `within` starts with this call,
+    /// because a caller is waiting for the response.
     ///
     /// # Errors
     /// See [`PushError`].
@@ -199,14 +199,14 @@ impl Drop for Waiter<'_> {
     }
 }
 
-/// A push that was handed to the queue.
+/// A push that has been enqueued.
 struct Begun<'a, T> {
     waiter: Waiter<'a>,
     answer: oneshot::Receiver<Result<T, PushError>>,
     sent: Sent,
 }
 
-/// Size of a push, and its end in the stream.
+/// Size of a push and its end position in the stream.
 #[derive(Clone, Copy)]
 struct Sent {
     end: Position,
@@ -250,7 +250,7 @@ impl Pushes {
             }
             acks.last += 1;
             let id = acks.last;
-            // IMPORTANT: must be registered before the message is sent, because the answer may arrive before this
+            // IMPORTANT: must be registered before the message is sent, because the response may arrive before this
             // thread continues.
             acks.waiting.insert(id, waits(sender));
             id
@@ -286,8 +286,8 @@ impl Pushes {
         }
     }
 
-    /// Handles an answer of the client. It belongs to the push with the same id, whatever its type is. Answers for
-    /// which nobody waits are ignored.
+    /// Handles a response from the client. It is matched to a push by ID, regardless of its type. Responses without a
+    /// waiter are ignored.
     pub(super) fn answered(&self, ack: &Ack<'_>, json: &[u8]) {
         let id = ack.request_id.as_ref().and_then(|id| id.parse::<u64>().ok());
         let Some(waiter) = id.and_then(|id| self.acks().waiting.remove(&id)) else {
@@ -303,7 +303,7 @@ impl Pushes {
         waiter.complete(outcome);
     }
 
-    /// The client is gone: all waiting pushes fail.
+    /// Fails all pending pushes, because the client has disconnected.
     pub(super) fn end(&self) {
         let waiting = {
             let mut acks = self.acks();

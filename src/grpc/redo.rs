@@ -1,8 +1,9 @@
-//! Repeats registrations and subscriptions that were refused for a temporary reason.
+//! Retries registrations and subscriptions that were rejected for a temporary reason.
 //!
-//! The Go SDK sends them once for each connection, and takes a 503 for done. Its application would stay out of the registry
-//! without an error. So the node keeps the newest refused request for each service, and handles it again as if the client had
-//! sent it: admission and permissions are checked anew. A later request for the service, or the end of the connection, cancels it.
+//! The Go SDK sends them once per connection and treats a 503 as success, so its application would silently be missing
+//! from the registry. The node therefore stores the newest rejected request for each service and retries it as if the
+//! client had sent it: admission and permissions are checked again. A later request for the service, or the end of the
+//! connection, cancels the retry.
 
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -22,17 +23,17 @@ use super::dispatch::{EncodedAnswer, Row};
 use super::handlers;
 use domain::model::ServiceKey;
 
-/// SDKs that repeat refused requests by themselves.
+/// SDKs that retry rejected requests themselves.
 const RETRYING_SDKS: [&str; 2] = ["Nacos-Java-Client", "Nacos-Python-Client"];
 
-/// Pause before the first round of attempts. It doubles with each round, and has a random part.
+/// Delay before the first round of retries. It doubles with each round and includes jitter.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
-/// Maximum size of the kept requests of one connection, and of this process.
+/// Maximum size of the stored requests, per connection and per process.
 const CONNECTION_BYTES_MAX: usize = 8 << 20;
 static PROCESS_BYTES: Semaphore = Semaphore::const_new(64 << 20);
-/// Memory of a kept request in addition to its message.
+/// Memory overhead of a stored request, in addition to its message.
 const OVERHEAD_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,7 +45,7 @@ enum Kind {
 /// Requests with the same key replace each other.
 type Key = (Kind, ServiceKey);
 
-/// The requests of one connection that are being handled or were refused.
+/// The requests of one connection that are in progress or were rejected.
 #[derive(Debug)]
 struct Redo {
     state: Mutex<State>,
@@ -54,9 +55,9 @@ struct Redo {
 #[derive(Debug, Default)]
 struct State {
     last_id: u64,
-    /// The id of the newest request for each key, and the request once it was refused.
+    /// The ID of the newest request for each key, and the request itself once it has been rejected.
     requests: HashMap<Key, (u64, Option<Refused>)>,
-    /// A refused request did not fit.
+    /// Whether a rejected request exceeded the memory budget.
     has_overflowed: bool,
     is_retrying: bool,
 }
@@ -68,7 +69,7 @@ struct Refused {
     _charges: (OwnedSemaphorePermit, SemaphorePermit<'static>),
 }
 
-/// A request that is being handled. It is forgotten when this is dropped, unless it was kept.
+/// A request in progress. Dropping this stops tracking the request, unless it was stored for a retry.
 #[derive(Debug)]
 pub(super) struct Tracked {
     redo: Arc<Redo>,
@@ -78,7 +79,7 @@ pub(super) struct Tracked {
     payload: Payload,
 }
 
-/// Cancels earlier requests for the same service. `None` for a request that is never repeated.
+/// Cancels earlier requests for the same service. `None` for a request that is never retried.
 pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<Tracked> {
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "camelCase", default)]
@@ -128,7 +129,7 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
 }
 
 impl Tracked {
-    /// Keeps the request after its refusal. Returns the task that repeats requests, unless one is running.
+    /// Stores the rejected request. Returns the retry task, unless one is already running.
     pub(super) fn keep(self) -> Option<Retries> {
         let mut state = self.redo.state();
         let (_, slot) = state
@@ -159,12 +160,13 @@ impl Drop for Tracked {
     }
 }
 
-/// The task that repeats the refused requests of a connection.
+/// The task that retries the rejected requests of a connection.
 #[derive(Debug)]
 pub(super) struct Retries(Arc<Redo>);
 
 impl Retries {
-    /// Returns when no refused request is left, or the client is gone. `handle` handles a request of the client.
+    /// Returns when no rejected request is left or the client has disconnected. `handle` handles a request of the
+    /// client.
     pub(super) async fn run<F: Future<Output = EncodedAnswer>>(
         self,
         client: &Client,
@@ -177,7 +179,8 @@ impl Retries {
             if client.is_gone() {
                 return;
             }
-            // One refusal ends the round for its kind, so that a round costs an overloaded node little.
+            // The first rejection ends the round for that kind of request, so that a round puts little load on an
+            // overloaded node.
             let mut blocked = Vec::new();
             for (key, id) in self.0.refused_in_random_order() {
                 if !blocked.contains(&key.0)
@@ -203,7 +206,7 @@ impl Retries {
         }
     }
 
-    /// Handles a request again. `None` if it was cancelled.
+    /// Retries a request. `None` if it was cancelled.
     async fn repeat<F: Future<Output = EncodedAnswer>>(
         &self,
         client: &Client,
@@ -228,7 +231,7 @@ impl Retries {
                 state.requests.remove(key);
             }
             if answer.succeeded && key.0 == Kind::Subscription {
-                // The client does not get the answer.
+                // The client does not receive the response.
                 handlers::push_service(client, &key.1);
             }
             Poll::Ready(Some(answer))

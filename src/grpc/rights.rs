@@ -1,11 +1,11 @@
-//! Decides what clients are told of, and keeps it in step with their permissions.
+//! Decides which pushes clients receive, and keeps that consistent with their permissions.
 //!
-//! A client asks once for what it wants to be told of, and SDKs do not ask again while they are connected. So a
-//! subscription is never dropped for a lack of rights. It is withheld, and goes on as soon as the client has the rights.
+//! A client subscribes once, and SDKs do not resubscribe while they are connected. A subscription is therefore never
+//! dropped because of a missing permission. It is withheld, and resumes as soon as the client has the permission.
 //! Connections and registered instances are not affected.
 //!
-//! While logins are not required, this module records which clients have something that would need a login: a client may
-//! stay connected for hours without sending a request that could be recorded.
+//! While authentication is not required, this module records which clients have state that would require it: a client
+//! may stay connected for hours without sending a request that could be recorded.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,15 +22,15 @@ use crate::service::access::{Access, Area, Denied, Identity, Needs};
 use domain::access::{Directory, Kind, Visible};
 use engine::clock;
 
-/// Interval of the checks for changed permissions.
+/// Interval between checks for changed permissions.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// Interval of the records of clients without a login.
+/// Interval at which unauthenticated clients are recorded.
 const NOTE_EVERY: Duration = Duration::from_secs(60);
 
-/// What a client may do, by all logins that it has shown on its connection.
+/// A client's permissions, combined from all credentials that it has presented on its connection.
 pub(super) struct Rights<'a> {
-    /// `None` while logins are not required; everything is allowed then.
+    /// `None` while authentication is not required, in which case everything is allowed.
     access: Option<&'a Access>,
     identities: Vec<Identity>,
 }
@@ -59,7 +59,7 @@ impl<'a> Rights<'a> {
         }
     }
 
-    /// True if the client has shown a login that is still valid, or needs none.
+    /// True if the client has presented credentials that are still valid, or needs none.
     pub(super) fn are_known(&self) -> bool {
         self.access.is_none() || !self.identities.is_empty()
     }
@@ -73,7 +73,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
     let Some(access) = gateway.access() else {
         return;
     };
-    // What the rights were like at the last check.
+    // The access control state at the last check.
     let mut known: Option<(Arc<Directory>, bool)> = None;
     let mut looks = 0;
     let mut noted: Option<Instant> = None;
@@ -85,7 +85,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
             noted = Some(clock::now());
             note_held(&gateway, access).await;
         }
-        // Logins can also become unnecessary while the node runs. Then nothing is withheld any more.
+        // Authentication can also be disabled while the node runs. Nothing is withheld after that.
         let now = (access.directory(), access.guards(Area::Applications));
         let is_known = known
             .as_ref()
@@ -110,7 +110,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
 
 fn review(gateway: &Gateway, client: &Arc<Client>) {
     let rights = Rights::of(gateway.access(), client);
-    // IMPORTANT: cleared before the review, not after it. A request that withholds something meanwhile sets it again.
+    // IMPORTANT: cleared before the review, not after it. A concurrent request that withholds a push sets it again.
     let lacked = client.lacks_rights.swap(false, Ordering::AcqRel);
     if rights.access.is_none() && !lacked {
         return;
@@ -132,7 +132,7 @@ fn review(gateway: &Gateway, client: &Arc<Client>) {
     }
 }
 
-/// Records every client that has something for which it would need a login.
+/// Records every client that has state for which it would need credentials.
 async fn note_held(gateway: &Gateway, access: &Access) {
     for client in gateway.connections.clients() {
         let identities = access.identities(&client.logins);

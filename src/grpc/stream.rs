@@ -1,7 +1,7 @@
 //! The bidirectional stream of a client. It registers the connection, and transfers pushes and their acknowledgements.
 //!
-//! A small task for each client reads messages and sends those that could not be sent at once. All other work for
-//! pushes is done by the tasks that send them (`push`, `message_queue`).
+//! A small task per client reads messages and sends those that could not be sent immediately. All other work for pushes
+//! is done by the tasks that send them (`push`, `message_queue`).
 
 use std::future::{Future, ready};
 use std::pin::Pin;
@@ -27,15 +27,15 @@ use domain::config::ClientLabels;
 use engine::cluster::BoxFuture;
 use engine::listener::{GrpcStatus, refuse};
 
-/// Incomplete messages are counted in the budget as for unary requests, but only beyond this size. Regular messages on
-/// this stream are smaller, and must not be refused because others have used up the budget when they arrive in two
-/// pieces.
+/// Incomplete messages count against the budget as for unary requests, but only beyond this size. Regular messages on
+/// this stream are smaller. If one arrives in two chunks, it must not be rejected because other clients have exhausted
+/// the budget.
 const UNCOUNTED_BYTES: usize = STEP_BYTES;
-/// Maximum number of messages read per turn, after which other tasks of the thread can run.
+/// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_TURN: usize = 32;
-/// Maximum number of labels and abilities in a setup. Further ones are ignored.
+/// Maximum number of labels and abilities in a setup. Additional ones are ignored.
 const LABELS_MAX: usize = 64;
-/// Maximum length in bytes of a text in a setup. Longer ones are truncated.
+/// Maximum length in bytes of a string in a setup. Longer ones are truncated.
 const TEXT_BYTES_MAX: usize = 512;
 
 /// Prefix of client versions that send a request in two segments, the second only after the first was acknowledged: the
@@ -103,15 +103,15 @@ struct Stream {
 struct Unfinished {
     /// Memory reserved for the received part.
     room: Room,
-    /// Deadline for the rest.
+    /// Deadline for the rest of the message.
     deadline: Pin<Box<Sleep>>,
 }
 
 /// Reason why a stream ends.
 enum End {
-    /// The client has ended it or is gone, or this side has already ended it.
+    /// The client has ended the stream or disconnected, or the server has already ended it.
     Over,
-    /// Clients are not accepted at the moment.
+    /// The node is not currently accepting clients.
     Refused(&'static str),
     /// The client has sent a malformed message.
     Malformed(BodyError),
@@ -211,7 +211,7 @@ impl Stream {
                 }
             };
         }
-        // All other messages are treated as answers to a push, which is found by its id.
+        // All other messages are treated as responses to a push, which is looked up by ID.
         let Some(client) = &self.client else { return Ok(()) };
         match payload.read::<Ack<'_>>() {
             Ok(ack) => client.pushes.answered(&ack, payload.json()),
@@ -263,7 +263,7 @@ impl Stream {
                     .collect::<AbilityTable<'_>>(),
                 ..SetupAckRequest::default()
             });
-            // The client waits for this message and would give up without it, so it has to connect again.
+            // The client waits for this message and would give up without it, so force it to reconnect.
             sent.map_err(|_| End::Refused("failed to send the setup acknowledgement"))?;
         }
         self.conversation.gateway.registered(&client);
@@ -336,7 +336,7 @@ fn read_labels(labels: &TextMap<'_>) -> ClientLabels {
         .collect()
 }
 
-/// Truncates a text to the maximum length.
+/// Truncates a string to the maximum length.
 fn cut(text: &str) -> &str {
     let end = text.floor_char_boundary(TEXT_BYTES_MAX);
     text.get(..end).unwrap_or_default()

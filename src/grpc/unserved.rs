@@ -1,7 +1,7 @@
-//! Parts of the AI registry of Nacos that this server does not have. SDKs send requests for them all the same.
+//! Parts of the Nacos AI registry that this server does not support. SDKs send requests for them anyway.
 //!
-//! These requests are refused with the answer type that belongs to the request. SDKs would treat an `ErrorResponse` as
-//! a failure of the connection, after which all other requests of the client fail as well (nacos-protocol.md, "AI").
+//! These requests are rejected with the response type that matches the request. SDKs would treat an `ErrorResponse` as
+//! a connection failure, after which all other requests of the client fail as well (nacos-protocol.md, "AI").
 
 use std::borrow::Cow;
 
@@ -26,7 +26,7 @@ const BEGINNINGS: [&str; 9] = [
     "QuerySkill",
 ];
 
-/// Answer types whose names cannot be derived from the request types.
+/// Response types whose names cannot be derived from the request types.
 const OTHER_NAMES: [(&str, &str); 6] = [
     ("BatchAgentEndpointRequest", "AgentEndpointResponse"),
     ("AgentSearchRpcRequest", "AgentSearchResponse"),
@@ -45,10 +45,10 @@ const OTHER_NAMES: [(&str, &str); 6] = [
     ),
 ];
 
-/// The answer to a request of the AI registry; `None` for all other types.
+/// The error response to an AI registry request; `None` for all other types.
 pub(super) fn refuse(payload: &Payload) -> Option<EncodedAnswer> {
     let answer_type = answer_type(payload.type_name())?;
-    // If the request cannot be parsed, its id is unknown.
+    // If the request cannot be parsed, its ID is unknown.
     let id = payload
         .read::<Ack<'_>>()
         .ok()
@@ -74,7 +74,7 @@ fn answer_type(request: &str) -> Option<Cow<'static, str>> {
     ))
 }
 
-/// Maximum length of a type name. Longer ones are not repeated in the answer.
+/// Maximum length of a type name. Longer ones are not echoed in the response.
 const NAME_BYTES_MAX: usize = 64;
 
 #[cfg(test)]

@@ -68,8 +68,8 @@ static OWN: &[Route] = rows! {
     Get    "/v3/auth/permission"                Users       Nothing V3 has_permission;
 };
 
-/// POST `/login`: the same answer in all API versions. The console identifies itself by a header; it gets an error for
-/// a wrong password even while applications need no login.
+/// POST `/login`: the response is the same in all API versions. The console identifies itself with a header; it gets an
+/// error for a wrong password even while applications need no authentication.
 fn login(call: Call<'_>) -> Result<Answer> {
     let (services, request, params) = (call.services, call.request, &call.params);
     let user = params.required("username")?.to_owned();
@@ -87,7 +87,7 @@ fn login(call: Call<'_>) -> Result<Answer> {
                     reply
                 }
                 Ok(welcome) => welcomed(&welcome),
-                // Nacos 2 has another text for a blank name or password.
+                // Nacos 2 has a different message for a blank name or password.
                 Err(Denied::NoUser) if is_blank => {
                     reply::reply(StatusCode::FORBIDDEN, Some(TEXT), Denied::NoUser.to_string())
                 }
@@ -120,7 +120,7 @@ fn refused(denied: Denied) -> Reply {
         _ => StatusCode::FORBIDDEN,
     };
     let text = match denied {
-        // As in Nacos 3. It does not tell whether the user exists.
+        // As in Nacos 3. The message does not reveal whether the user exists.
         Denied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
         denied => denied.to_string(),
     };
@@ -147,7 +147,7 @@ fn begin(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// There is an administrator already.
+/// The error response if an administrator already exists.
 fn begun(dialect: Dialect) -> Reply {
     let (message, data) = match dialect {
         Dialect::V3 => (Some("have admin user cannot use it."), None),
@@ -172,9 +172,9 @@ fn create_user(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// PUT `/users`: administrators can set any password, others only their own. With `keepTokens=true`, those who are logged
-/// in stay so until their tokens expire. With `oldPassword`, the present password must be this one. Users of the console
-/// must name it to change their own: somebody else may sit at their screen.
+/// PUT `/users`: administrators can set any password, other users only their own. With `keepTokens=true`, existing
+/// tokens stay valid until they expire. With `oldPassword`, the current password must match it. Console users must
+/// provide it to change their own password, because another person may be using their session.
 fn set_password(call: Call<'_>) -> Result<Answer> {
     let (user, password) = (
         call.params.required("username")?.to_owned(),
@@ -225,7 +225,7 @@ fn bind(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// DELETE `/roles`: takes a role from a user, or deletes it.
+/// DELETE `/roles`: removes a role from a user, or deletes the role.
 fn unbind(call: Call<'_>) -> Result<Answer> {
     let role = call.params.required("role")?.to_owned();
     let user = call.params.get("username").unwrap_or_default().to_owned();
@@ -261,7 +261,7 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer>
     })
 }
 
-/// Waits for a change and answers with `done`.
+/// Waits for a change to complete and responds with `done`.
 fn changed<Work>(
     call: Call<'_>,
     done: impl Into<String>,
@@ -333,7 +333,7 @@ fn listed(
     call.reply(PageJson::from(found))
 }
 
-/// GET `/users/search`: names that contain a text, for forms that complete them.
+/// GET `/users/search`: names that contain a substring, for autocompletion.
 fn user_names(call: Call<'_>) -> Result<Answer> {
     let part = call.params.required("username")?;
     let wanted = AccessFilter {
@@ -367,7 +367,8 @@ fn role_names(call: Call<'_>) -> Result<Answer> {
     call.reply(names)
 }
 
-/// Forms complete names with the answer. Some tools take it for the list of all.
+/// The page size for name searches. Forms use the response for autocompletion, and some tools treat it as the complete
+/// list.
 fn all_names() -> PageRequest {
     PageRequest {
         number: 1,

@@ -1,7 +1,6 @@
 //! The AI registry over HTTP: MCP servers, agents, prompts and skills.
 //!
-//! The service layer checks the permissions. Below `/v0.1` and `/registry` are
-//! protocols of others ([`registry`]).
+//! The service layer checks the permissions. `/v0.1` and `/registry` serve third-party protocols ([`registry`]).
 
 mod a2a;
 mod client;

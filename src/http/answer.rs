@@ -1,4 +1,4 @@
-//! The result of a handler: ready, or still to come.
+//! The result of a handler, either ready or pending.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use super::reply::{self, Reply};
 use crate::service::Services;
 use engine::error::{Error, Result};
 
-/// The result of a handler. Most are ready at once, and then no future is allocated.
+/// The result of a handler. Most are ready immediately, in which case no future is allocated.
 pub(super) enum Answer {
-    /// The complete answer.
+    /// The complete response.
     Ready(Reply),
-    /// An answer that has to wait for the cluster or for a thread that may block.
+    /// A response that must wait for the cluster or for a blocking thread.
     Later(Pin<Box<dyn Future<Output = Result<Reply>> + Send>>),
 }
 
@@ -24,7 +24,7 @@ impl Answer {
         Answer::Later(Box::pin(reply))
     }
 
-    /// Runs work that reads tables or many configs on a thread that may block.
+    /// Runs work that reads tables or many configs on a blocking thread.
     pub(super) fn blocking(
         services: &Arc<Services>,
         work: impl FnOnce(&Services) -> Result<Reply> + Send + 'static,
@@ -37,7 +37,7 @@ impl Answer {
         })
     }
 
-    /// As [`Answer::blocking`], for a list of any length: `write` writes it, and a long one is sent meanwhile.
+    /// Like [`Answer::blocking`], for a list of any length. `write` writes the list, and a long one is streamed.
     pub(super) fn listing(
         services: &Arc<Services>,
         dialect: Dialect,
@@ -58,14 +58,14 @@ impl Answer {
     }
 }
 
-/// The answer to a query for a list, which is sent while it is written.
+/// The response to a list query, which is streamed as it is written.
 pub(super) struct List {
     draft: Draft,
     dialect: Dialect,
 }
 
 impl List {
-    /// Writes the value of the answer in the format of the route.
+    /// Writes the response value in the format of the route.
     ///
     /// # Errors
     /// The value cannot be written, or the client has closed the connection.

@@ -1,4 +1,4 @@
-//! Nodes, their health, and operations of administrators on them.
+//! Nodes, their health, and administrative operations on them.
 
 mod health;
 mod loader;

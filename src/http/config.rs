@@ -1,6 +1,7 @@
 //! Configs: reading, writing, listening, history, export and import.
 //!
-//! A handler that all versions of the API share has its routes beside it. `v1`, `v2` and `v3` have what differs there.
+//! A handler that all API versions share is defined next to its routes. `v1`, `v2` and `v3` contain the
+//! version-specific handlers.
 
 mod attributes;
 mod capacity;

@@ -1,4 +1,4 @@
-//! How current the state of this node must be for a request.
+//! Decides how up to date this node's state must be for a request.
 
 use super::routes::{Access, Call, Needs, Verb};
 use engine::error::Result;
@@ -7,7 +7,7 @@ use engine::settings::Consistency;
 /// Parameters with which `/v1/cs/configs` acts on the configs that this node finds, instead of on one named config.
 const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 
-/// Refuses reads of the replicated state on a lagging node, unless the client accepts stale data.
+/// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.
 pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     let readiness = &call.services.cluster.readiness;
     if call.route.needs != Needs::Log
@@ -20,7 +20,7 @@ pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
 }
 
 /// True if this node must catch up with the leader before the handler runs: for a linearizable read, and for a write
-/// that first compares with the state. From stale state, such a write could succeed with nothing to do.
+/// that first compares with the state. On stale state, such a write could succeed as a no-op.
 pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
     let route = call.route;
     match (route.verb, route.needs) {

@@ -1,5 +1,5 @@
-//! The web console: its files, its session, and its own functions below `/v3/console/rnacos`, which the API of Nacos
-//! does not have.
+//! The web console: its files, its session, and its routes under `/v3/console/rnacos`, which the Nacos API does not
+//! have.
 
 mod backup;
 mod bundle;

@@ -1,4 +1,4 @@
-//! The body of an answer: either complete or sent in parts while it is created.
+//! The body of a response, either complete or streamed in parts as it is produced.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -20,21 +20,21 @@ const PART_BYTES: usize = 64 << 10;
 /// Maximum number of parts waiting for the client. Beyond it the writer blocks.
 const PARTS_MAX: usize = 4;
 
-/// Bodies up to this size are sent as a whole, with their length. Longer ones are sent in parts, so that the size of a
-/// list does not decide how much memory its answer takes.
+/// Bodies up to this size are buffered and sent with their length. Longer ones are streamed in parts, so that the
+/// memory use of a response does not depend on the size of a list.
 const WHOLE_BYTES_MAX: usize = 1 << 20;
 
-/// A body.
+/// A response body.
 #[derive(Debug)]
 pub(super) enum Content {
     /// A complete body.
     Whole(Full<Bytes>),
-    /// A complete body in pieces, of which a large one is shared with other answers.
+    /// A complete body in several buffers, of which a large one is shared with other responses.
     Pieces(VecDeque<Bytes>),
-    /// A body in parts. If there is an error, or the writer is dropped before the end, the connection is closed. A
-    /// client therefore cannot take an incomplete answer for a complete one.
+    /// A streamed body. If there is an error, or the writer is dropped before the end, the connection is closed, so a
+    /// client cannot mistake a truncated response for a complete one.
     Parts(mpsc::Receiver<io::Result<Part>>),
-    /// The body of an expensive read. It keeps its room until the last byte is written to the socket.
+    /// The body of an expensive read. It holds its permit until the last byte is written to the socket.
     Counted(Box<Content>, Arc<Room>),
 }
 
@@ -68,7 +68,7 @@ impl Content {
         (writer, Content::Parts(receiver))
     }
 
-    /// A body that `write` creates on a thread that may block, while the first parts are sent.
+    /// A body that `write` produces on a blocking thread while the first parts are being sent.
     pub(super) fn written(write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static) -> Content {
         let (mut writer, content) = Content::parts();
         tokio::task::spawn_blocking(move || {
@@ -79,17 +79,17 @@ impl Content {
     }
 }
 
-/// A body of unknown length: whole if it stays small, otherwise in parts from there on.
+/// A body of unknown length: buffered while it is small, and streamed once it grows large.
 #[derive(Debug)]
 pub(super) struct Draft {
     gathered: BytesMut,
-    /// Takes the body, or the error that came before its first part. `None` once the parts have begun.
+    /// Receives the body, or an error that occurred before its first part. `None` once streaming has started.
     content: Option<oneshot::Sender<Result<Content>>>,
     parts: Option<PartWriter>,
 }
 
 impl Draft {
-    /// A draft, and its body once that is known. The draft blocks, so it must be used on a thread where that is allowed.
+    /// Creates a writer and a receiver for its body. The writer blocks, so it must be used on a blocking thread.
     pub(super) fn new() -> (Draft, oneshot::Receiver<Result<Content>>) {
         let (content, made) = oneshot::channel();
         let draft = Draft {
@@ -108,7 +108,7 @@ impl Draft {
         serde_json::to_writer(self, value).map_err(|error| Error::Internal(error.to_string()))
     }
 
-    /// Ends the body. An error is the answer, or closes the connection if parts were sent.
+    /// Ends the body. An error becomes the response, or closes the connection if parts were already sent.
     pub(super) fn end(mut self, made: Result<()>) {
         if let Some(parts) = self.parts {
             return parts.end(made.map_err(io::Error::other));
@@ -199,7 +199,7 @@ impl Body for Content {
     }
 }
 
-/// Writes a body in parts. Blocks while the client is slower.
+/// Writes a body in parts. Blocks while the client is reading too slowly.
 #[derive(Debug)]
 pub(super) struct PartWriter {
     parts: mpsc::Sender<io::Result<Part>>,

@@ -36,13 +36,14 @@ pub(super) fn keep(services: &Services, token: &str, seconds: u32, headers: &mut
     }
 }
 
-/// What the browser keeps while somebody is at the identity provider. It opens nothing, so it needs no [`MARK`].
+/// The cookie that holds the SSO login state while the user is at the identity provider. It grants no access, so it
+/// needs no [`MARK`].
 pub(super) fn departure<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
     value(request, &departure_name(services))
 }
 
-/// Sets that cookie, or removes it if the text is empty. The provider's page leads back here, and browsers send a cookie
-/// with `SameSite=Strict` only to whoever comes from this server.
+/// Sets the SSO state cookie, or removes it if the value is empty. The provider's page redirects back to this server,
+/// and browsers send a `SameSite=Strict` cookie only with requests that originate from this server.
 pub(super) fn keep_departure(
     services: &Services,
     text: &str,

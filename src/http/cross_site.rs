@@ -1,6 +1,6 @@
-//! Refuses requests that a page of another site has caused in a user's browser. Such a page can reach a server on loopback
-//! or in the company's network, and a form needs no CORS permission. Clients other than browsers send none of the headers
-//! that are checked for writes.
+//! Rejects requests that a page of another site triggers in a user's browser. Such a page can reach a server on
+//! loopback or on an internal network, and a form needs no CORS permission. Non-browser clients send none of the
+//! headers that are checked for writes.
 
 use std::net::IpAddr;
 
@@ -12,10 +12,11 @@ use super::request::Request;
 use super::routes::{Access, Call, Route, Verb};
 use crate::service::access::Identity;
 
-/// Endings of names that no public DNS server can resolve.
+/// Host name suffixes that no public DNS server can resolve.
 const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test"];
 
-/// The refusal of a request, if it must be refused. A client that has shown credentials is trusted: another site has none.
+/// The error response if the request must be rejected. A client that presents credentials is trusted, because another
+/// site has none.
 pub(super) fn refusal(call: &Call<'_>) -> Option<Box<Reply>> {
     let (node, request) = (&call.services.node, call.request);
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
@@ -68,7 +69,7 @@ fn is_cross_site(request: &Request) -> bool {
     !hosts.flat_map(|hosts| hosts.split(',')).any(is_same)
 }
 
-/// Whether the name in `Host` cannot belong to a site that resolves its own name to this server.
+/// Whether the name in `Host` is safe from DNS rebinding, in which another site resolves its own name to this server.
 fn is_known_host(request: &Request, allowed: &[String]) -> bool {
     let host = without_port(request.header("host").unwrap_or_default()).to_ascii_lowercase();
     !host.contains('.')

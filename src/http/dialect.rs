@@ -1,4 +1,4 @@
-//! The format of answers and errors in each version of the API.
+//! The format of responses and errors in each API version.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -12,14 +12,14 @@ use crate::api_code::{self, CodedError, TextError};
 use engine::error::Error;
 use engine::shared_json::{LARGE_BYTES, SharedJson};
 
-/// The version of the API to which a route belongs. It decides the format of answers and errors, and the names of
+/// The API version to which a route belongs. It determines the format of responses and errors, and the names of
 /// parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dialect {
     /// API v1 below `/v1/cs`: values without an envelope. Errors are text.
     V1Config,
-    /// API v1 below `/v1/ns`: values without an envelope, and text for a change. Errors are text without a frame, or an
-    /// empty body while the registry is loading.
+    /// API v1 below `/v1/ns`: values without an envelope, and text for a change. Errors are unwrapped text, or an empty
+    /// body while the registry is loading.
     V1Naming,
     /// Other routes of v1: values without an envelope, and `{"code":200,"message":null,"data":…}` for a change. Errors
     /// are text.
@@ -30,9 +30,9 @@ pub(super) enum Dialect {
     V2,
     /// API v2 below `/v2/core/ops`: values as in [`Dialect::V1Core`], errors as in v2.
     V2Core,
-    /// API v3, used by tools, consoles and clients without an SDK since Nacos 3. The format is that of v2, with different
-    /// texts for some errors. Routes below `/v3/admin` are for operators and their tools, those below `/v3/console` for
-    /// web consoles. If both do the same, they share a handler.
+    /// API v3, used since Nacos 3 by tools, consoles and clients without an SDK. The format is that of v2, with
+    /// different messages for some errors. Routes below `/v3/admin` are for operators and their tools, those below
+    /// `/v3/console` for web consoles. If both do the same, they share a handler.
     V3,
     /// Routes that Nacos does not have: values without an envelope, text and ordinary status codes for errors.
     Plain,
@@ -73,12 +73,12 @@ impl Dialect {
         }
     }
 
-    /// The answer to a query.
+    /// The response to a query.
     pub(super) fn reply(self, value: impl Serialize) -> Reply {
         reply::json(self.content_type(), &self.envelope(value))
     }
 
-    /// As [`Dialect::reply`], for a value that is JSON already.
+    /// Like [`Dialect::reply`], for a value that is already JSON.
     pub(super) fn reply_json(self, value: Bytes) -> Reply {
         let beginning: &[u8] = match self.envelope(()) {
             Enveloped::Without(()) => return reply::reply(StatusCode::OK, Some(self.content_type()), value),
@@ -95,7 +95,7 @@ impl Dialect {
         reply::reply(StatusCode::OK, Some(self.content_type()), body)
     }
 
-    /// As [`Dialect::reply`] for an object with fields, with one more field whose large JSON is already encoded.
+    /// Like [`Dialect::reply`] for a non-empty object, with one additional field whose large JSON is already encoded.
     pub(super) fn reply_with(
         self,
         object: impl Serialize,
@@ -117,7 +117,7 @@ impl Dialect {
         Ok(reply::with_pieces(self.content_type(), pieces))
     }
 
-    /// The answer to a successful change.
+    /// The response to a successful change.
     pub(super) fn done(self, value: impl Serialize) -> Reply {
         match self {
             Dialect::V1Naming => match json!(value) {
@@ -129,7 +129,7 @@ impl Dialect {
         }
     }
 
-    /// Renders a refusal that does not depend on the route: text, but in API v3 `{code,message,data}`.
+    /// Renders a route-independent rejection: plain text, or `{code,message,data}` in API v3.
     pub(super) fn refuse(self, status: StatusCode, text: &str) -> Reply {
         if self != Dialect::V3 {
             let content_type = (!text.is_empty()).then_some(TEXT);
@@ -147,7 +147,7 @@ impl Dialect {
     pub(super) fn render(self, error: &Error) -> Reply {
         let status = |status: u16| StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         if matches!(error, Error::Illegal(_)) && !matches!(self, Dialect::Plain | Dialect::V3) {
-            // In Nacos 2, these errors come from a filter that is the same for both API versions. The answer has a
+            // In Nacos 2, these errors come from a filter that is the same for both API versions. The response has a
             // content type only below /v1/cs.
             let TextError { status: code, text } = api_code::v1(error);
             let content_type = (self == Dialect::V1Config).then_some(JSON_UTF8);
@@ -160,7 +160,7 @@ impl Dialect {
         match self {
             Dialect::V1Config | Dialect::V1 | Dialect::V1Core => text(api_code::v1(error)),
             Dialect::V1Naming => text(api_code::v1_naming(error)),
-            // An error of the server whose text is the message, as recorded from Nacos.
+            // A server error with the error text as its message, as recorded from Nacos.
             Dialect::V2 | Dialect::V2Core | Dialect::V3 if matches!(error, Error::Unreadable { .. }) => {
                 let error = api_code::v2(error);
                 reply::coded(status(error.status), error.code, &error.data, ())

@@ -1,8 +1,8 @@
-//! Accepts HTTP connections (`hyper`, HTTP/1, with or without TLS), reads requests and writes answers.
+//! Accepts HTTP connections (`hyper`, HTTP/1, with or without TLS), reads requests and writes responses.
 //!
-//! Everything that limits a client is here: number of connections, size and time of a request, slow readers, and large
-//! uploads, which go to the disk (`upload`). A request that passes is handed to its route ([`super::routes`]), so
-//! handlers never wait for a client. This module does not know what a route does.
+//! This module enforces all client limits: number of connections, size and duration of a request, slow readers, and
+//! large uploads, which are written to disk (`upload`). A request that passes is handed to its route
+//! ([`super::routes`]), so handlers never wait for a client. This module does not know what a route does.
 
 mod body;
 mod connection;
@@ -19,7 +19,7 @@ pub use listener::serve;
 
 use super::routes::{Access, Route};
 
-/// What a port serves.
+/// The set of routes that a port serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Port {
     /// All routes.

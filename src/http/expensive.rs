@@ -1,4 +1,5 @@
-//! Answers that take much time or memory. They wait for room among the expensive reads, and cost their client more.
+//! Responses that take a lot of time or memory. They wait for an expensive-read permit, and are charged to their client
+//! at a higher cost.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,15 +18,15 @@ use crate::service::clients::expensive::LIST_BYTES;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Rough time of a plain read, from the request to the answer, in µs.
+/// Approximate duration of a simple read, from request to response, in microseconds.
 const READ_US: u128 = 100;
 
-/// Time that an expensive read has taken until its answer began.
+/// The time that an expensive read took until its response started.
 #[derive(Clone, Copy)]
 struct Worked(Duration);
 
 impl Call<'_> {
-    /// As [`Call::reply_blocking`], for a value whose reading is expensive.
+    /// Like [`Call::reply_blocking`], for a value that is expensive to read.
     pub(super) fn reply_searching<Value: Serialize>(
         &self,
         read: impl FnOnce(&Services) -> Result<Value> + Send + 'static,
@@ -33,12 +34,12 @@ impl Call<'_> {
         self.expensive(LIST_BYTES, self.reply_blocking(read)?)
     }
 
-    /// An export, which `begin` starts when there is room for it.
+    /// Responds with an export, which `begin` starts once a permit is available.
     pub(super) fn reply_exporting(&self, begin: impl FnOnce() -> Reply + Send + 'static) -> Result<Answer> {
         self.expensive(LIST_BYTES, Answer::later(async move { Ok(begin()) }))
     }
 
-    /// Begins an answer only when there is room for it. It needs up to so many bytes while it is made.
+    /// Starts a response only once a permit is available. `bytes` is the maximum memory needed to build it.
     pub(super) fn expensive(&self, bytes: usize, answer: Answer) -> Result<Answer> {
         let Answer::Later(making) = answer else {
             return Ok(answer);
@@ -46,7 +47,8 @@ impl Call<'_> {
         let (clients, address) = (Arc::clone(&self.services.clients), guard::address(self.request));
         Ok(Answer::later(async move {
             let mut room = clients.expensive.enter(address, bytes).await?;
-            // The work cannot be cancelled. So it has its own task, which keeps the room even if the client leaves.
+            // The work cannot be cancelled, so it runs in its own task, which holds the permit even if the client
+            // disconnects.
             let made = clients.tasks.spawn(async move {
                 let began = clock::now();
                 let mut reply = making.await?;
@@ -65,7 +67,8 @@ impl Call<'_> {
     }
 }
 
-/// What an answer costs beyond its request, in reads: by its size, and by the time of an expensive read.
+/// The additional cost of a response, in units of simple reads, based on its size and on the duration of an expensive
+/// read.
 pub(super) fn cost(reply: &Reply) -> usize {
     let worked = reply.extensions().get::<Worked>();
     let by_time = worked.map_or(0, |Worked(time)| time.as_micros() / READ_US);

@@ -12,7 +12,7 @@ use crate::api_code::quoted;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Error;
 
-/// Maximum number of parameters of a request. Requests with more are refused.
+/// Maximum number of parameters in a request. Requests with more are rejected.
 pub(super) const PARAMETERS_MAX: usize = 10_000;
 
 /// Why a form cannot be parsed.
@@ -68,7 +68,7 @@ const REPEATABLE: [&str; 2] = ["ids", "accessToken"];
 pub(super) struct Params<'a> {
     pairs: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     version: ApiVersion,
-    /// Names of those that were sent as a file.
+    /// Names of the parameters that were sent as files.
     files: Vec<Cow<'a, str>>,
 }
 
@@ -76,8 +76,8 @@ impl<'a> Params<'a> {
     /// Parses a query and a form body.
     ///
     /// # Errors
-    /// See [`Broken`]. A single invalid parameter makes the whole request invalid, because guessing could publish a
-    /// content that nobody has written.
+    /// See [`Broken`]. A single invalid parameter makes the whole request invalid, because guessing could publish
+    /// content that the user never wrote.
     pub(super) fn parse(query: &'a [u8], body: &'a [u8]) -> Result<Params<'a>, Broken> {
         let mut params = Params {
             pairs: Vec::with_capacity(8),
@@ -165,8 +165,8 @@ impl<'a> Params<'a> {
         texts.map(str::to_owned).collect()
     }
 
-    /// A parameter with the value `true` or `false`. Programs write these as their language does, and Nacos reads all of
-    /// these.
+    /// A boolean parameter. Clients spell `true` and `false` as their programming language does, and Nacos accepts all
+    /// these spellings.
     pub(super) fn flag(&self, name: &'static str) -> engine::error::Result<Option<bool>> {
         let Some(text) = self.get(name).map(str::trim).filter(|text| !text.is_empty()) else {
             return Ok(None);
@@ -190,8 +190,8 @@ impl<'a> Params<'a> {
         names.iter().find_map(|name| self.get(name))
     }
 
-    /// The namespace of a config. The parameter of the request's API version counts, and that of other versions only if it
-    /// is missing.
+    /// The namespace of a config. The parameter of the request's API version takes precedence over those of other
+    /// versions.
     pub(super) fn namespace(&self) -> Option<&str> {
         self.any(match self.version {
             ApiVersion::V1 => &["tenant", "namespaceId"],
@@ -215,8 +215,8 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// The first parameter of which it is unclear what it means: it occurs twice, is written as a list (`name[]`), or was
-    /// sent as a file. Parameters that do not count are ignored.
+    /// The first ambiguous parameter: one that occurs twice, is written as a list (`name[]`), or was sent as a file.
+    /// Parameters that have no effect are ignored.
     pub(super) fn ambiguous(&self) -> Option<&str> {
         let mut seen = BTreeSet::new();
         let is_superseded = |name: &str| match name {
@@ -297,8 +297,8 @@ fn hex(digits: &[u8]) -> Option<u8> {
     }
 }
 
-/// The id of the default namespace as a request has written it. Answers of API v1 and v2 repeat it, because clients compare it
-/// with theirs.
+/// The ID of the default namespace as spelled in the request. API v1 and v2 responses echo it, because clients compare
+/// it with their own.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NamespaceSpelling(&'static str);
 
@@ -394,7 +394,7 @@ mod tests {
         assert_eq!(Params::parse(many.as_bytes(), b"").unwrap_err(), Broken::TooMany);
     }
 
-    /// Any text that is encoded according to the rules for forms is decoded to itself.
+    /// Any form-encoded string decodes to the original.
     #[test]
     fn decode_reverses_encode() {
         let mut state = 0x9e37_79b9_7f4a_7c15_u64;

@@ -142,7 +142,7 @@ pub(super) fn left_to_handler(call: &Call<'_>) -> bool {
 /// Identifies the client and checks that it may use the route.
 ///
 /// # Errors
-/// The answer that refuses the request, in the format of the route's API version.
+/// The response that rejects the request, in the format of the route's API version.
 pub(super) async fn admit(
     services: &Services,
     route: &'static Route,
@@ -159,7 +159,7 @@ pub(super) async fn admit(
     }
 }
 
-/// Returns the client, and whether it has sent a password instead of a token.
+/// Returns the client's identity, and whether it sent a password instead of a token.
 async fn identify_and_check(
     services: &Services,
     area: Area,
@@ -176,7 +176,7 @@ async fn identify_and_check(
     let credentials = credentials(services, request, params, basic.as_ref());
     let (from, by_password) = (address(request), credentials.token.is_none());
     if route.access == Access::Shown && services.ai.store.is_public {
-        // Whoever shows a valid login sees more than strangers.
+        // A client with valid credentials sees more than an anonymous one.
         let who = access.identify(&credentials, from).await;
         return Ok((who.unwrap_or_default(), by_password));
     }
@@ -210,7 +210,7 @@ async fn identify_and_check(
     if area == Area::Applications {
         access.observed.note_refused(&refusable, reason);
     }
-    // No password helps a person before there is an administrator. Applications get the texts of Nacos.
+    // No user can log in before an administrator exists. Applications get the Nacos messages.
     let is_early = denied == Denied::NoUser && area != Area::Applications && !access.directory().has_begun();
     let denied = if is_early { Denied::NoAdministrator } else { denied };
     Err(Box::new(refusal(route, request.uri.path(), denied)))
@@ -266,8 +266,8 @@ pub(super) fn token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
     credentials(call.services, call.request, &call.params, None).token
 }
 
-/// The answer to a client without permission. API v1 and v2 use the error page of Nacos 2, v3 `{code,message,data}` as in
-/// Nacos 3.2.
+/// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses
+/// `{code,message,data}` as in Nacos 3.2.
 pub(super) fn refusal(route: &Route, path: &str, denied: Denied) -> Reply {
     let status = match denied {
         denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
@@ -330,7 +330,7 @@ impl Call<'_> {
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
         let area = area(self.route).unwrap_or_default();
-        // `admit` has recorded clients without a login, and the permissions that it has checked.
+        // `admit` has already recorded clients without credentials, and the permissions that it checked.
         let is_recorded = area == Area::Applications
             && self.who != Identity::Nobody
             && left_to_handler(self)

@@ -1,9 +1,9 @@
 //! The HTTP server: adapters for the API of Nacos, based on hyper.
 //!
-//! `door` reads a `Request` from a connection, `router` finds its route in [`table`], and `guard` checks the permissions
-//! of the client. The handler of the route then parses the parameters, calls the service layer and renders the answer in
-//! the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a folder with its handlers
-//! and routes.
+//! `door` reads a `Request` from a connection, `router` finds its route in [`table`], and `guard` checks the
+//! permissions of the client. The handler of the route then parses the parameters, calls the service layer and renders
+//! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
+//! directory with its handlers and routes.
 
 mod answer;
 mod content;

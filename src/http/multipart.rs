@@ -23,7 +23,7 @@ pub(super) struct MultipartFields<'a> {
     rest: Option<&'a [u8]>,
     /// A line break, two dashes and the boundary.
     delimiter: Vec<u8>,
-    /// Names of the fields so far that were files.
+    /// Names of the file fields read so far.
     file_fields: Vec<Cow<'a, str>>,
 }
 
@@ -49,7 +49,7 @@ impl<'a> MultipartFields<'a> {
         Ok(parts)
     }
 
-    /// Ends at the closing delimiter. Anything after it is ignored.
+    /// Stops at the closing delimiter. Anything after it is ignored.
     fn close(&mut self) {
         self.rest = self.rest.filter(|rest| !rest.starts_with(b"--"));
     }
@@ -123,8 +123,8 @@ fn split<'a>(body: &'a [u8], delimiter: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     })
 }
 
-/// The text after a boundary, if the boundary is complete: it must be followed by optional blanks and a line break,
-/// which is kept, or by two dashes. Otherwise it is a line of the content that only begins like a boundary.
+/// The bytes after a boundary, if the boundary is complete: it must be followed by optional whitespace and a line
+/// break, which is kept, or by two dashes. Otherwise it is a content line that only starts like a boundary.
 fn end_of_line(rest: &[u8]) -> Option<&[u8]> {
     if rest.starts_with(b"--") {
         return Some(rest);

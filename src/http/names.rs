@@ -12,7 +12,7 @@ use domain::config::Client;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, new_names, validate};
 use engine::error::{Error, Result};
 
-/// The name of a config, which was not checked yet. A handler that needs a valid one calls [`Call::config`].
+/// The unvalidated name of a config. A handler that needs a valid one calls [`Call::config`].
 pub(super) fn config<'a>(params: &'a Params<'_>) -> Name<'a> {
     Name {
         namespace: params.namespace().or_else(|| {
@@ -25,7 +25,7 @@ pub(super) fn config<'a>(params: &'a Params<'_>) -> Name<'a> {
     }
 }
 
-/// The name of a service, which was not checked yet. A handler calls [`Call::service`].
+/// The unvalidated name of a service. A handler calls [`Call::service`].
 pub(super) fn service<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
     ServiceName {
         namespace: params.get("namespaceId"),
@@ -34,7 +34,7 @@ pub(super) fn service<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
     }
 }
 
-/// The format of the archive if GET `/v1/cs/configs` is asked for an export.
+/// The archive format, if a GET `/v1/cs/configs` request is an export.
 pub(super) fn export(params: &Params<'_>) -> Option<Form> {
     let markers = [("export", Form::V1), ("exportV2", Form::V2)];
     let asked = markers
@@ -43,14 +43,14 @@ pub(super) fn export(params: &Params<'_>) -> Option<Form> {
     asked.map(|(_, form)| form)
 }
 
-/// True if GET `/v1/cs/configs` is asked for a list. It then contains only the configs that the caller may read.
+/// True if a GET `/v1/cs/configs` request is a list query. The list contains only the configs that the caller may read.
 pub(super) fn is_list(params: &Params<'_>) -> bool {
     params.get("search").is_some() || export(params).is_some()
 }
 
 impl Call<'_> {
-    /// The config in the request. In API v3, missing and blank names cause the same error, and names that nothing new may
-    /// have are refused unless there is such a config: it can be read and deleted.
+    /// The config in the request. In API v3, missing and blank names cause the same error. Names that are not allowed
+    /// for new configs are rejected unless such a config exists, so that it can still be read and deleted.
     pub(super) fn config(&self) -> Result<ConfigKey> {
         let name = config(&self.params);
         if self.route.dialect.version() != ApiVersion::V3 {
@@ -82,8 +82,8 @@ impl Call<'_> {
         service(&self.params).key()
     }
 
-    /// As [`Call::service`], for routes of v1 and v2 for which the Java server's framework reports a missing name, with a
-    /// different text. In v3 there is no difference.
+    /// Like [`Call::service`], for v1 and v2 routes where the Java server's framework reports a missing name with a
+    /// different message. In v3 there is no difference.
     pub(super) fn bound_service(&self) -> Result<ServiceKey> {
         if self.params.get("serviceName").is_none() {
             return Err(Error::missing("serviceName"));

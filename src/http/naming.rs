@@ -1,6 +1,7 @@
 //! Services, instances and their clients, and service discovery for Prometheus (nacos-protocol.md, "Services over HTTP").
 //!
-//! A handler that all versions of the API share has its routes beside it. `v2` and `v3` have what differs there.
+//! A handler that all API versions share is defined next to its routes. `v2` and `v3` contain the version-specific
+//! handlers.
 
 pub(super) mod admission;
 mod batch;

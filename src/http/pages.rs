@@ -1,4 +1,4 @@
-//! Pages of lists: `pageNo` and `pageSize` in a request, and a page in an answer.
+//! Pagination: `pageNo` and `pageSize` in a request, and a page in a response.
 
 use serde::Serialize;
 
@@ -60,7 +60,7 @@ pub(super) fn page_v3(params: &Params<'_>) -> Result<PageRequest> {
     })
 }
 
-/// A number from 0 on. A negative one counts as 0, because callers refuse both in the same way.
+/// Parses a non-negative integer. A negative value counts as 0, because callers reject both in the same way.
 fn whole_number(text: &str, kind: &'static str) -> Result<usize> {
     let unreadable = || Error::Unreadable {
         kind,
@@ -70,7 +70,7 @@ fn whole_number(text: &str, kind: &'static str) -> Result<usize> {
     Ok(usize::try_from(number).unwrap_or(0))
 }
 
-/// A page in an answer.
+/// A page in a response.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PageJson<Items> {
@@ -81,7 +81,7 @@ pub(super) struct PageJson<Items> {
 }
 
 impl<T> PageJson<Vec<T>> {
-    /// A page whose items are made while it is written, so that a long one takes little memory.
+    /// A page whose items are produced during serialization, so that a long page uses little memory.
     pub(super) fn lazy<'a, Shown: Serialize + 'a>(
         page: &'a Page<T>,
         show: impl Fn(&'a T) -> Shown + Clone + 'a,

@@ -1,4 +1,4 @@
-//! Answers: text, JSON, and errors of each API version.
+//! Responses: text, JSON, and errors of each API version.
 
 use std::borrow::Cow;
 use std::io;
@@ -12,22 +12,22 @@ use serde::{Serialize, Serializer};
 use super::content::{Content, PartWriter};
 use crate::api_code::quoted;
 
-/// An answer that was not sent yet.
+/// A response that has not been sent yet.
 pub(super) type Reply = Response<Content>;
 
-/// Content type of text answers.
+/// Content type of text responses.
 pub(super) const TEXT: HeaderValue = HeaderValue::from_static("text/plain;charset=UTF-8");
 /// Content type of JSON below `/v1/cs`, as recorded from Nacos.
 pub(super) const JSON_UTF8: HeaderValue = HeaderValue::from_static("application/json;charset=UTF-8");
 /// Content type of JSON elsewhere.
 pub(super) const JSON: HeaderValue = HeaderValue::from_static("application/json");
-/// Content type of answers with one JSON value on each line.
+/// Content type of responses with one JSON value per line.
 const JSON_LINES: HeaderValue = HeaderValue::from_static("application/x-ndjson;charset=UTF-8");
 
 const NOSNIFF: HeaderValue = HeaderValue::from_static("nosniff");
 const X_CONTENT_TYPE_OPTIONS: HeaderName = HeaderName::from_static("x-content-type-options");
 
-/// An answer with a body and its content type.
+/// A response with a body and its content type.
 pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body: impl Into<Bytes>) -> Reply {
     let mut reply = Response::new(Content::Whole(Full::new(body.into())));
     *reply.status_mut() = status;
@@ -35,7 +35,7 @@ pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body:
         reply.headers_mut().insert(CONTENT_TYPE, content_type);
     }
     if status.is_client_error() || status.is_server_error() {
-        // Error texts repeat data from the request. This header prevents browsers from interpreting them as a page.
+        // Error messages echo data from the request. This header prevents browsers from interpreting them as HTML.
         reply.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, NOSNIFF);
     }
     reply
@@ -70,14 +70,14 @@ pub(super) fn json_lines(write: impl FnOnce(&mut PartWriter) -> io::Result<()> +
     with_content(JSON_LINES, Content::written(write))
 }
 
-/// Status 200 with a body that is complete or comes in parts.
+/// Status 200 with a complete or streamed body.
 pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply {
     let mut reply = Response::new(content);
     reply.headers_mut().insert(CONTENT_TYPE, content_type);
     reply
 }
 
-/// Status 200 with a body that consists of these pieces. They are not copied.
+/// Status 200 with a body that consists of these buffers. They are not copied.
 pub(super) fn with_pieces(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
     with_content(content_type, Content::Pieces(pieces.collect()))
@@ -90,7 +90,7 @@ pub(super) fn with_headers(headers: HeaderMap, body: Bytes) -> Reply {
     reply
 }
 
-/// The answer to HEAD: the headers of GET, including the length of its body, without the body.
+/// The response to HEAD: the headers of GET, including the length of its body, without the body.
 pub(super) fn without_body(reply: Reply) -> Reply {
     use hyper::body::Body;
     let (mut head, body) = reply.into_parts();
@@ -100,8 +100,8 @@ pub(super) fn without_body(reply: Reply) -> Reply {
     Response::from_parts(head, Content::default())
 }
 
-/// Tells the client that a change was made although something is wrong with it. Characters outside of ASCII, and `%`, are
-/// escaped as in URLs.
+/// Adds a warning to the response of a change that was applied despite a problem. Non-ASCII characters and `%` are
+/// percent-encoded.
 pub(super) fn warn(headers: &mut HeaderMap, warning: &str) {
     let mut text = String::with_capacity(warning.len());
     for byte in warning.bytes() {
@@ -110,13 +110,13 @@ pub(super) fn warn(headers: &mut HeaderMap, warning: &str) {
             _ => text.push_str(&format!("%{byte:02X}")),
         }
     }
-    // Such a text is always a value.
+    // The escaped string is always a valid header value.
     if let Ok(text) = HeaderValue::try_from(text) {
         headers.insert(HeaderName::from_static("x-rnacos-warning"), text);
     }
 }
 
-/// Forbids proxies and clients to cache the answer.
+/// Prevents proxies and clients from caching the response.
 pub(super) fn no_cache(headers: &mut HeaderMap) {
     headers.insert(PRAGMA, HeaderValue::from_static("no-cache"));
     headers.insert(EXPIRES, HeaderValue::from_static("Thu, 01 Jan 1970 00:00:00 GMT"));
@@ -128,9 +128,9 @@ pub(super) fn no_cache(headers: &mut HeaderMap) {
 pub(super) struct CodedJson<Message, Data> {
     /// 200 (Nacos 1) or 0 (Nacos 2 and 3) means success; see `api_code` for others.
     pub code: i32,
-    /// Short text for the code.
+    /// Short message for the code.
     pub message: Message,
-    /// The value, or a longer text for an error.
+    /// The value, or a detailed error message.
     pub data: Data,
 }
 
@@ -162,7 +162,7 @@ impl<Data> ResultV2<Data> {
     }
 }
 
-/// A list whose items are made while it is written, so that they need not be in memory all at once.
+/// A list whose items are produced during serialization, so that they need not all be in memory.
 #[derive(Debug)]
 pub(super) struct Lazy<Items>(pub(super) Items);
 
@@ -197,7 +197,7 @@ pub(super) fn spring_error(
     json_with(status, content_type, &body)
 }
 
-/// An empty text as null, as the Java server shows it.
+/// Maps an empty string to null, as the Java server does.
 pub(super) fn or_null(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
 }

@@ -37,7 +37,7 @@ impl Request {
     /// The parameters of query and form body in one list.
     ///
     /// # Errors
-    /// They cannot be parsed.
+    /// The parameters cannot be parsed.
     pub(super) fn params(&self) -> Result<Params<'_>> {
         let query = match &self.long_query {
             Some(query) => query.as_ref(),
@@ -72,15 +72,15 @@ impl Request {
     /// The last segment of the path, decoded. Some routes have a parameter there.
     ///
     /// # Errors
-    /// It cannot be decoded.
+    /// The segment cannot be decoded.
     pub(super) fn last_segment(&self) -> Result<String> {
         self.segment(0)
     }
 
-    /// A segment of the path, decoded; the last one has the number 0.
+    /// A decoded path segment, counted from the end; the last one has index 0.
     ///
     /// # Errors
-    /// It cannot be decoded.
+    /// The segment cannot be decoded.
     pub(super) fn segment(&self, from_behind: usize) -> Result<String> {
         let path = self.uri.path();
         let path = path.strip_suffix('/').unwrap_or(path);
@@ -102,17 +102,17 @@ impl Request {
         found.map(|(_, value)| value)
     }
 
-    /// Name of the application, as sent by the client; may be empty. Unlike other headers it may be in any language.
+    /// Name of the application, as sent by the client; may be empty. Unlike other headers, it may contain non-ASCII
+    /// characters.
     pub(super) fn application(&self) -> &str {
         let name = self.raw_header("client-appname");
         name.and_then(|name| std::str::from_utf8(name.as_bytes()).ok())
             .unwrap_or_default()
     }
 
-    /// Address of the client, which decides which beta variant it sees and is shown in histories. If the settings
-    /// contain no trusted proxies, it is determined as in Nacos: the first address in `X-Forwarded-For`, else
-    /// `X-Real-IP`, else that of the connection. The client can then choose it freely, so it must not be used for
-    /// access control.
+    /// Address of the client, which determines the beta version that it sees and is shown in the history. If no trusted
+    /// proxies are configured, it is determined as in Nacos: the first address in `X-Forwarded-For`, else `X-Real-IP`,
+    /// else that of the connection. The client can then choose it freely, so it must not be used for access control.
     pub(super) fn client_ip(&self) -> String {
         let address = match self.proxying {
             Proxying::Unchecked => match self.claimed_ip() {
@@ -133,8 +133,8 @@ impl Request {
         claimed.filter(|ip| !ip.is_empty() && ip.len() <= 128)
     }
 
-    /// The address to which notifications may be sent. `claimed` is the address that the client reports. It is only used
-    /// behind a trusted address translator; otherwise anyone could direct notifications to other machines.
+    /// The address to which notifications may be sent. `claimed` is the address that the client reports. It is only
+    /// used behind a trusted NAT gateway; otherwise any client could direct notifications to other machines.
     pub(super) fn reachable_at(&self, claimed: &str) -> IpAddr {
         match self.proxying {
             Proxying::Forwarded(address) => address,

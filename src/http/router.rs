@@ -12,7 +12,7 @@ use super::table::{ROUTES, WHATEVER_METHOD};
 /// Result of looking up a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum RouteMatch {
-    /// A route with its position in the table. True if the answer must be sent without a body (HEAD).
+    /// A route with its position in the table. The flag is true if the response must be sent without a body (HEAD).
     Route(usize, &'static Route, bool),
     /// The path exists, but not for this method.
     OtherMethod(&'static Route),
@@ -50,9 +50,9 @@ static KEYED: LazyLock<matchit::Router<&'static Methods>> = LazyLock::new(|| {
 
 /// Finds the route of a request.
 ///
-/// Each route has exactly one spelling, apart from the optional prefix `/nacos` and an optional `/` at the end; `{key}`
-/// stands for any single segment. Paths with doubled slashes, dot segments, `;` or percent escapes are not found. A
-/// proxy that checks permissions by path can therefore never come to a different result than this server.
+/// Each route has exactly one spelling, apart from the optional prefix `/nacos` and an optional trailing `/`; `{key}`
+/// stands for any single segment. Paths with doubled slashes, dot segments, `;` or percent escapes do not match. A
+/// proxy that checks permissions by path can therefore never disagree with this server.
 pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
     let Some((methods, any)) = look_up(path) else {
         return RouteMatch::Nothing;

@@ -24,9 +24,9 @@ pub struct Route {
     pub path: &'static str,
     /// Permission that a client needs.
     pub access: Access,
-    /// Data that the node must have before it can answer.
+    /// Data that the node must have before it can serve the route.
     pub(super) needs: Needs,
-    /// Format of answers and errors, and names of parameters.
+    /// Format of responses and errors, and names of parameters.
     pub(super) dialect: Dialect,
     pub(super) handler: Handler,
 }
@@ -40,8 +40,8 @@ impl Route {
             && ends.iter().any(|end| self.path.ends_with(end))
     }
 
-    /// True for routes of API v3 that delete or copy what the parameters name. A parameter with two values is refused
-    /// there, as in Nacos 3.3: the first one might name what the client wants to keep.
+    /// True for API v3 routes that delete or copy the resources that the parameters name. These reject a parameter with
+    /// two values, as Nacos 3.3 does, because the first value might name a resource that the client wants to keep.
     pub(super) fn needs_clear_names(&self) -> bool {
         let copies = ["/clone", "/import", "/export", "/export2"];
         let is_chosen = self.verb == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
@@ -49,14 +49,14 @@ impl Route {
     }
 }
 
-/// Data that a node must have before it can answer.
+/// Data that a node must have before it can serve a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Needs {
-    /// The replicated state. A starting node waits until it has caught up, or answers with 503. So does a lagging node.
+    /// The replicated state. A starting or lagging node waits until it has caught up, or responds with 503.
     Log,
     /// Everything that the leader has committed. For writes that compare with the state first.
     Leader,
-    /// The service registry. A starting node refuses reads. Operators can limit these requests.
+    /// The service registry. A starting node rejects reads. Operators can limit these requests.
     Registry,
     /// Nothing.
     Nothing,
@@ -105,16 +105,16 @@ pub enum Access {
     ConfigReadOrList,
     /// To write a config.
     ConfigWrite,
-    /// Any login. The handler checks the permission for each resource.
+    /// Any authenticated user. The handler checks the permission for each resource.
     Checked,
-    /// Any login; none for what strangers may read of the AI registry, if the settings allow that. The handler checks the
-    /// permission for each resource.
+    /// Any authenticated user, or anonymous access to public AI registry resources if the settings allow it. The
+    /// handler checks the permission for each resource.
     Shown,
     /// To read services and instances.
     NamingRead,
     /// To list services. The list contains only those that the client may read.
     NamingList,
-    /// To register and deregister instances, send beats, and change services, clusters and instances.
+    /// To register and deregister instances, send heartbeats, and change services, clusters and instances.
     NamingWrite,
     /// To read namespaces.
     NamespaceRead,
@@ -141,21 +141,21 @@ pub(super) struct Call<'a> {
     pub(super) request: &'a Request,
     /// The parameters of query and form body, parsed once.
     pub(super) params: Params<'a>,
-    /// The client. [`Identity::Nobody`] if the area of the route requires no login.
+    /// The client. [`Identity::Nobody`] if the area of the route requires no authentication.
     pub(super) who: Identity,
-    /// Time for which the request has waited before it could start.
+    /// How long the request waited for admission.
     pub(super) waited: Duration,
     /// See [`crate::service::Caller::authorization`].
     pub(super) authorization: Option<Authorization>,
 }
 
 impl Call<'_> {
-    /// The answer to a query, in the format of the route.
+    /// The response to a query, in the format of the route.
     pub(super) fn reply(&self, value: impl Serialize) -> Result<Answer> {
         Ok(Answer::Ready(self.route.dialect.reply(value)))
     }
 
-    /// As [`Call::reply`], for a value that has to be waited for.
+    /// Like [`Call::reply`], for a value that must be awaited.
     pub(super) fn reply_later<Value: Serialize>(
         &self,
         value: impl Future<Output = Result<Value>> + Send + 'static,
@@ -164,7 +164,7 @@ impl Call<'_> {
         Ok(Answer::later(async move { Ok(dialect.reply(value.await?)) }))
     }
 
-    /// As [`Call::reply`], for a value from tables or many configs, which are read on a thread that may block.
+    /// Like [`Call::reply`], for a value from tables or many configs, which are read on a blocking thread.
     pub(super) fn reply_blocking<Value: Serialize>(
         &self,
         read: impl FnOnce(&Services) -> Result<Value> + Send + 'static,
@@ -174,7 +174,7 @@ impl Call<'_> {
         Ok(Answer::blocking(self.services, read))
     }
 
-    /// As [`Call::reply_blocking`], for a list of any length: `write` writes it, and a long one is sent meanwhile.
+    /// Like [`Call::reply_blocking`], for a list of any length. `write` writes the list, and a long one is streamed.
     pub(super) fn reply_listing(
         &self,
         write: impl FnOnce(&Services, &mut List) -> Result<()> + Send + 'static,
@@ -185,12 +185,12 @@ impl Call<'_> {
         )
     }
 
-    /// The answer to a successful change, in the format of the route.
+    /// The response to a successful change, in the format of the route.
     pub(super) fn done(&self, value: impl Serialize) -> Result<Answer> {
         Ok(Answer::Ready(self.route.dialect.done(value)))
     }
 
-    /// Waits for a change and then answers as [`Call::done`].
+    /// Waits for a change and then responds like [`Call::done`].
     pub(super) fn done_after(
         &self,
         change: impl Future<Output = Result<()>> + Send + 'static,
@@ -203,13 +203,13 @@ impl Call<'_> {
         }))
     }
 
-    /// True for a route of web consoles. Some of them return an empty answer where other tools get an error.
+    /// True for a web console route. Some of them return an empty response where other tools get an error.
     pub(super) fn is_for_console(&self) -> bool {
         self.route.path.starts_with("/v3/console/")
     }
 }
 
-/// A handler parses the parameters, calls the service layer and renders the answer.
+/// A handler parses the parameters, calls the service layer and renders the response.
 pub(super) type Handler = fn(Call<'_>) -> Result<Answer>;
 
 /// Defines routes, one on each line: method, path, required permission, required data, API version, and handler.

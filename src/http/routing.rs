@@ -1,5 +1,5 @@
-//! The route of a release in the parameters of a request whose body has a form of Nacos: imports, copies and the AI
-//! registry. The parameters have the names that the fields of `/v3/console/rnacos/releases` have.
+//! Release options in the parameters of a request whose body has a Nacos format: imports, copies and the AI registry.
+//! The parameters have the same names as the fields of `/v3/console/rnacos/releases`.
 
 use super::routes::Call;
 use crate::service::Caller;
@@ -7,7 +7,8 @@ use crate::service::routing::{Proposing, Series};
 use engine::error::{Error, Result};
 
 impl Call<'_> {
-    /// The client of a route that only publishes at once. Ignoring another route would publish what was meant as a dry run.
+    /// The caller of a route that can only publish immediately. Other release options are rejected, because ignoring
+    /// them would publish a change that was meant as a dry run.
     pub(super) fn immediate_caller(&self) -> Result<Caller> {
         let is_set = |name| {
             self.params
@@ -24,12 +25,13 @@ impl Call<'_> {
         Ok(self.caller())
     }
 
-    /// Whether the answer names the id of the release, which answers of Nacos lack.
+    /// Whether the response includes the release ID, which Nacos responses do not have.
     pub(super) fn wants_release(&self) -> Result<bool> {
         Ok(self.params.flag("withRelease")?.unwrap_or(false))
     }
 
-    /// The client, with the route that it asks for: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason` and `partOf`.
+    /// The caller, with the requested release options: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason` and
+    /// `partOf`.
     pub(super) fn routed_caller(&self) -> Result<Caller> {
         let (params, mut caller) = (&self.params, self.caller());
         let at_ms = params.number("atMs", "long")?;

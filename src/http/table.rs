@@ -21,8 +21,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     routes
 });
 
-/// Routes of GET that are served for any other method as well, as in the Java server. Probes and scripts use POST for
-/// them.
+/// GET routes that also accept any other method, as in the Java server. Probes and scripts use POST for them.
 pub static WHATEVER_METHOD: &[&str] = &[
     "/v1/ns/catalog/instances",
     "/v1/ns/health/server",

@@ -14,16 +14,16 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::settings;
 
-/// Interval of the checks until everything is prepared.
+/// Interval between checks until setup is complete.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// Interval of the checks of the secrets for tokens while everything works.
+/// Interval between checks of the token secrets in normal operation.
 const CHECK_SECRETS_EVERY: Duration = Duration::from_secs(1);
 
-/// Time limit for a change to be applied. After it, the next check tries again.
+/// Timeout for applying a change. When it expires, the next check retries.
 const WITHIN: Duration = Duration::from_secs(10);
 
-/// Prepares access control, and takes care of the secrets for tokens until its task is stopped.
+/// Prepares access control, and maintains the token secrets until its task is stopped.
 pub(super) async fn prepare(
     handle: Handle,
     reader: Arc<Reader>,
@@ -92,7 +92,7 @@ async fn begin(
     }
     if let Some(code) = access.setup_code() {
         let url = node.url();
-        // Without logins, the console does not ask for the code.
+        // Without authentication, the console does not ask for the code.
         if access.lacks_administrator() {
             tracing::info!("Open {url} and enter the code {code}");
         }
@@ -120,8 +120,8 @@ async fn say_if_quoted(reader: &Reader, user: &str, password: &settings::Secret)
     }
 }
 
-/// Tells the cluster once which secrets the settings of this node contain, and replaces the secret of a cluster that was
-/// restored from a backup ([`domain::access::TokenSecrets`]). The leader also deletes former secrets.
+/// Reports once to the cluster which secrets this node has configured, and replaces the secret of a cluster that was
+/// restored from a backup ([`domain::access::TokenSecrets`]). The leader also deletes previous secrets.
 async fn keep_secrets(
     handle: &Handle,
     reader: &Reader,
@@ -155,7 +155,7 @@ async fn keep_secrets(
         is_stored |= directory.secret().is_some() && secrets.fits(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
-            // Nodes get other settings one by one, and those that still have the old ones go on signing.
+            // Nodes are reconfigured one by one, and those with the old settings continue to sign tokens.
             let nodes_change = *secrets.cluster == *cluster;
             let change = SecretsChange {
                 cluster: cluster.into(),

@@ -1,17 +1,17 @@
-//! Size of `aside/`, where the storage keeps files that it could not use.
+//! Measures `aside/`, the quarantine directory for files that the storage could not use.
 //!
-//! The server never deletes these files, since one of them may be the only copy of some data. So the folder can grow
-//! without a limit, and the server logs a warning at its start before it fills the disk.
+//! The server never deletes these files, since one of them may be the only copy of some data. The directory can
+//! therefore grow without limit, so the server logs a warning at startup before it fills the disk.
 
 use std::path::Path;
 
 /// Size from which the warning is logged.
 pub(super) const WARN_FROM_BYTES: u64 = 1 << 30;
 
-/// Maximum number of files counted, so that the start is not delayed. A larger folder always causes the warning.
+/// Maximum number of files counted, so that startup is not delayed. A larger directory always causes the warning.
 const FILES_MAX: usize = 100_000;
 
-/// Total size of the files in `aside/` of this data folder. 0 if it does not exist or cannot be read.
+/// Total size of the files in `aside/` of this data directory. 0 if it does not exist or cannot be read.
 pub(super) fn bytes(data_dir: &Path) -> u64 {
     let mut folders = vec![data_dir.join("aside")];
     let (mut bytes, mut files) = (0u64, 0);
@@ -32,7 +32,7 @@ pub(super) fn bytes(data_dir: &Path) -> u64 {
     bytes
 }
 
-/// The text of the warning.
+/// The warning message.
 pub(super) fn sentence(bytes: u64) -> String {
     format!(
         "aside/ in the data directory contains {} MiB of quarantined files that this node does not need; inspect and \

@@ -1,7 +1,8 @@
-//! Automatic backups (`RNACOS_BACKUP_DIR`). They are made one at a time and verified, and the oldest ones are deleted.
+//! Automatic backups (`RNACOS_BACKUP_DIR`). They are created one at a time and verified, and the oldest ones are
+//! deleted.
 //!
-//! Several nodes and clusters may use the same directory. A file belongs to this node only if its name has the node's id,
-//! and its manifest the id of the cluster. "Oldest" goes by the position in the log, which no wrong clock can change.
+//! Several nodes and clusters may use the same directory. A file belongs to this node only if its name contains the
+//! node ID and its manifest the cluster ID. Age is determined by log position, which a wrong clock cannot affect.
 
 use std::fs;
 use std::io;
@@ -16,16 +17,16 @@ use engine::backup::{Backup, BackupScope, Manifest, Unfinished};
 use engine::clock;
 use engine::settings::Backups as Plan;
 
-/// Interval of the checks whether a backup is due.
+/// Interval between checks for a due backup.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Time until the next attempt after a failure.
+/// Retry delay after a failure.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
 
-/// The last backup lies in the future if it is ahead by more than this. Smaller corrections of the clock are normal.
+/// The last backup counts as future-dated if it is ahead by more than this. Smaller clock corrections are normal.
 const FUTURE_FROM_MS: i64 = 60_000;
 
-/// Makes backups until its task is stopped.
+/// Creates backups until its task is stopped.
 pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
@@ -88,7 +89,7 @@ struct Listed {
     bytes: u64,
 }
 
-/// The readable backups with the id of this node, oldest first: those of this cluster, and those of others.
+/// The readable backups with this node's ID, oldest first: those of this cluster, and those of other clusters.
 fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
     let prefix = format!("rnacos-node{}-", backups.node_id());
     let entries = match fs::read_dir(dir) {
@@ -116,7 +117,7 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
         }
     };
     let mut found: Vec<Listed> = paths.map(|entry| entry.path()).filter_map(open).collect();
-    // Backups at the same position have the same content. Of those, the ones from the future are deleted first.
+    // Backups at the same position have the same content. Of those, future-dated ones are deleted first.
     let future_ms = clock::wall_ms().saturating_add(FUTURE_FROM_MS);
     found.sort_by_key(|Listed { manifest, .. }| {
         (
@@ -133,7 +134,8 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
     (own, foreign)
 }
 
-/// A name for a new backup. After a jump of the clock, or beside another cluster, the usual one may be taken.
+/// An unused path for a new backup. The usual one may be taken after a clock jump, or if another cluster shares the
+/// directory.
 fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
     let time = date_time(made_ms).replace(['-', ' ', ':'], "");
     let mut path = dir.join(format!("rnacos-node{node}-{time}.backup"));
@@ -145,7 +147,7 @@ fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
     path
 }
 
-/// Makes a backup. Returns the time at which it was started and its size in bytes.
+/// Creates a backup. Returns its start time and its size in bytes.
 fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u64), String> {
     let node = backups.node_id();
     let at = |path: &Path| {
@@ -155,7 +157,7 @@ fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u6
     fs::create_dir_all(&plan.dir).map_err(at(&plan.dir))?;
     let volume = storage::statvfs(&plan.dir)().map_err(at(&plan.dir))?;
     let needed = backups.bytes_max();
-    // The folder may be on the same volume as the log, which needs some free space.
+    // The directory may be on the same volume as the log, which needs some free space.
     let free = volume
         .free_bytes
         .saturating_sub(storage::RESERVE_BYTES.min(volume.total_bytes / 10));

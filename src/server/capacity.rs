@@ -1,4 +1,4 @@
-//! Tells the operator at the start which limits follow from the memory, and warns of those that do not fit.
+//! Logs the limits derived from memory at startup, and warns about those that do not fit the available resources.
 
 use engine::capacity::{self, CONNECTIONS_MIN, Capacity, INSTANCE_BYTES, OWN_RECORDS_MIN, Watched};
 use engine::push::WATCH_BYTES;
@@ -19,7 +19,7 @@ pub(super) fn log(capacity: &Capacity) {
     }
 }
 
-/// `machine_bytes` is the memory that the process really has; 0 if that is not known.
+/// `machine_bytes` is the memory actually available to the process; 0 if unknown.
 fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     let mut warnings = Vec::new();
     let memory_bytes = capacity.memory_bytes();

@@ -1,4 +1,4 @@
-//! Certificates of the gRPC port and the HTTP port: loading, following changes, and copies for the next start.
+//! Certificates of the gRPC port and the HTTP port: loading, reloading on change, and copies for the next start.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use engine::tls::{Files, Pair, Protocol, Reread, Tls};
 pub(super) struct Certificates {
     pub(super) grpc: Option<Arc<Tls>>,
     pub(super) http: Option<Arc<Tls>>,
-    /// The data folder, which has the copies.
+    /// The data directory, which contains the copies.
     folder: PathBuf,
 }
 
@@ -71,7 +71,7 @@ impl Certificates {
         self.grpc.iter().chain(&self.http).cloned().collect()
     }
 
-    /// Reads the files again when they change, and keeps copies of usable ones in the data folder, which must exist.
+    /// Reloads the files when they change, and stores copies of valid ones in the data directory, which must exist.
     pub(super) fn follow(&self, shutdown: &Shutdown) {
         let ports = self.clone();
         shutdown.spawn_while_running(async move {
@@ -98,7 +98,7 @@ impl Certificates {
         }
     }
 
-    /// Without the HTTP port if it uses the files of the gRPC port.
+    /// The distinct TLS configurations. Omits the HTTP port if it uses the files of the gRPC port.
     fn distinct(&self) -> impl Iterator<Item = &Arc<Tls>> {
         let http = self.http.iter().filter(|http| {
             let grpc = self.grpc.as_ref();

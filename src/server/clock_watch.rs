@@ -11,13 +11,13 @@ use crate::service::wall_clock::{Verdict, WallClock};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval of the checks.
+/// Interval between clock checks.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Time for which the clock must be wrong before the leadership is transferred.
+/// How long the clock must be wrong before leadership is transferred.
 const TRANSFER_AFTER: Duration = Duration::from_secs(15);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Ends with its task.
+/// Monitors the clock until its task is stopped.
 pub(super) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
     let failures = FailureLog::new("transferring leadership to a node with a correct clock");
     let (mut severity, mut since) = (0, clock::now());
@@ -43,7 +43,7 @@ pub(super) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
     }
 }
 
-/// The best new leader among these members. `None` unless this node leads.
+/// The best new leader among these members. `None` unless this node is the leader.
 fn successor(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
     let status = handle.status();
     let peers = status.raft.peers.iter();

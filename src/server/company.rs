@@ -1,4 +1,4 @@
-//! Prepares logins with accounts of the company.
+//! Sets up SSO and LDAP logins.
 
 use anyhow::Context as _;
 
@@ -6,10 +6,10 @@ use super::blocking;
 use crate::service::access::company::CompanyLogins;
 use engine::settings::{Company, Proxy};
 
-/// Reads the files that the settings name.
+/// Reads the files specified in the settings.
 ///
 /// # Errors
-/// One of them cannot be used. The server does not start then: it would refuse everybody who logs in this way.
+/// One of the files is unusable. The server then does not start, because it would reject all external accounts.
 pub(super) async fn open(settings: &Company, proxy: Option<Proxy>) -> anyhow::Result<CompanyLogins> {
     let settings = settings.clone();
     let opened = blocking(move || CompanyLogins::new(&settings, proxy)).await?;

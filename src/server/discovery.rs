@@ -1,5 +1,5 @@
-//! Connects the registry with the rest of the server. It is opened together with the data folder and gets the members
-//! from the raft configuration.
+//! Connects the registry with the rest of the server. It is opened together with the data directory and gets the
+//! members from the raft configuration.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -44,8 +44,8 @@ pub(super) async fn open(
     Ok(blocking(move || Discovery::open(parts)).await??)
 }
 
-/// Reports changes of the registry to its subscribers over UDP and gRPC, to the list of lost services, and to the follower of
-/// another registry.
+/// Reports registry changes to UDP and gRPC subscribers, to the list of lost services, and to the sync with a remote
+/// registry.
 pub(super) fn notify(
     udp: Arc<UdpPush>,
     grpc: Arc<NamingPush>,
@@ -67,7 +67,7 @@ pub(super) fn on_change(discovery: &Discovery, events: &[Event]) {
         match event {
             Event::NamingChanged { change, .. } => changes.push(change.clone()),
             Event::Reloaded { .. } => {
-                // The data read include all earlier changes.
+                // The reloaded data includes all earlier changes.
                 changes.clear();
                 if let Err(error) = discovery.reload() {
                     tracing::error!(%error, "failed to read persistent instances; keeping the previous list and retrying");
@@ -81,7 +81,7 @@ pub(super) fn on_change(discovery: &Discovery, events: &[Event]) {
     }
 }
 
-/// Passes the members to the registry, at the start and after each change. Ends with its task.
+/// Passes the members to the registry, at startup and after each change. Runs until its task is stopped.
 pub(super) async fn follow_members(handle: Handle, discovery: Arc<Discovery>) {
     let mut statuses = handle.status_changes();
     let mut known = BTreeSet::new();
@@ -100,8 +100,8 @@ pub(super) async fn follow_members(handle: Handle, discovery: Arc<Discovery>) {
     }
 }
 
-/// Notifies subscribers of changed services. The answer without filters, which most of them get, is rendered
-/// beforehand, once for all.
+/// Notifies subscribers of changed services. The unfiltered response, which most of them get, is rendered once in
+/// advance.
 pub(super) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
     let render = |service: &ServiceKey| discovery.list(service, &everything, Form::Grpc).size_bytes();

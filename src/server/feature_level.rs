@@ -1,9 +1,9 @@
 //! Raises the feature level of the cluster when the binaries of all members support the next one.
 //!
-//! A node must stop at a command that it does not know. So new kinds of commands may only appear in the log when all
+//! A node must stop at a command that it does not know, so new kinds of commands may only appear in the log when all
 //! members support them. During a rolling upgrade the cluster stays at the old level. When the last member runs the new
-//! version, the leader raises the level with a logged command. After that, an older version refuses to start with this
-//! data and says why, and cannot join the cluster. The level can never be lowered.
+//! version, the leader raises the level with a logged command. After that, an older version fails to start with this
+//! data, reports why, and cannot join the cluster. The level can never be lowered.
 //!
 //! An operator can limit the level (`RNACOS_FEATURE_LEVEL_MAX`). The node then announces this limit in its handshakes,
 //! so that no leader raises the level further while the node is a member.
@@ -22,16 +22,16 @@ use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
 
-/// Interval of the checks. A longer one would only delay the first use of new features.
+/// Interval between checks. A longer one would only delay the first use of new features.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Interval after the start of a node. Programs that set up a new server use new features as soon as it is ready.
+/// Check interval right after startup. Tools that set up a new server use new features as soon as it is ready.
 const CHECK_AT_FIRST_EVERY: Duration = Duration::from_millis(20);
 
-/// Time after which a started node looks less often.
+/// Duration of the startup phase, after which the node checks less often.
 const FIRST: Duration = Duration::from_secs(10);
 
-/// Time limit for the command to be applied. After it, the next check tries again.
+/// Timeout for applying the command. When it expires, the next check retries.
 const RAISE_WITHIN: Duration = Duration::from_secs(10);
 
 /// The highest level to which this node allows the cluster to go: the level supported by its binary, or the operator's
@@ -49,7 +49,8 @@ pub(super) fn held(known: u32, settings: &Cluster) -> u32 {
     held
 }
 
-/// Raises the level when possible. Ends with its task. `supported` is the highest level that this node allows.
+/// Raises the level when possible. Runs until its task is stopped. `supported` is the highest level that this node
+/// allows.
 pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>, supported: u32) {
     let started = clock::now();
     let failures = FailureLog::new("raising the feature level");
@@ -76,7 +77,7 @@ pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>
     }
 }
 
-/// The level supported by all members. `None` if this node is not the leader, if a member is silent or has not
+/// The level supported by all members. `None` if this node is not the leader, if a member is unresponsive or has not
 /// connected yet, or if a membership change is in progress.
 fn common_level(status: &NodeStatus, peers: &Peers, supported: u32) -> Option<u32> {
     let configuration = &status.raft.configuration;

@@ -1,4 +1,4 @@
-//! The data folder at the start: it becomes part of a cluster, and is opened.
+//! Initializes the data directory as part of a cluster at startup, and opens it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,12 @@ use engine::cluster::ClusterToken;
 use engine::listener::Listener;
 use engine::settings::Settings;
 
-/// Time limit for the lock on the data folder to be released after the server has stopped. Usually this takes
+/// Timeout for the lock on the data directory to be released after the server has stopped. This usually takes
 /// milliseconds.
 const FREE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Initialises the data folder as part of a cluster. Returns the listener, which a founding node uses in the meantime.
+/// Initializes the data directory as part of a cluster. Returns the listener, which a bootstrapping node uses in the
+/// meantime.
 pub(super) async fn form(
     settings: &Settings,
     token: &ClusterToken,
@@ -85,8 +86,8 @@ pub(super) async fn form(
     Ok((folder, grpc))
 }
 
-/// Listens for members of an existing cluster that list this node. It must not found a new cluster in that case. Their
-/// requests are refused.
+/// Listens for members of an existing cluster that list this node, in which case it must not bootstrap a new cluster.
+/// Their requests are rejected.
 async fn listen_as_founder(
     settings: &Settings,
     token: &ClusterToken,
@@ -112,7 +113,7 @@ async fn listen_as_founder(
     }
 }
 
-/// Opens the folder and loads its state. A member replaces a state that is too damaged to be loaded.
+/// Opens the directory and loads its state. A member replaces a state that is too corrupt to be loaded.
 pub(super) async fn load(
     folder: Folder,
     settings: &Settings,
@@ -133,20 +134,20 @@ pub(super) async fn load(
     }
 }
 
-/// Locks the folder of a server that this process has just stopped.
+/// Locks the directory of a server that this process has just stopped.
 pub(super) async fn take_again(settings: &Settings) -> anyhow::Result<Folder> {
     let deadline = clock::now() + FREE_WITHIN;
     loop {
         let dir = settings.storage.dir.clone();
         match blocking(move || Folder::open(dir)).await? {
-            // The last task that uses the folder is about to release its lock.
+            // The last task that uses the directory is about to release its lock.
             Err(storage::OpenError::Locked { .. }) if clock::now() < deadline => {}
             taken => return Ok(taken?),
         }
     }
 }
 
-/// Opens the folder, and logs what was found in it. See [`storage::Options::repairs_state`].
+/// Opens the directory and logs what it contains. See [`storage::Options::repairs_state`].
 pub(super) async fn open(folder: Folder, settings: &Settings, repairs_state: bool) -> anyhow::Result<Opened> {
     let options = storage::Options {
         node_id: Some(NodeId(settings.cluster.node_id)),

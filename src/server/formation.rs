@@ -1,5 +1,5 @@
-//! Prepares the data folder at the start. This node founds a cluster, joins one, completes an interrupted preparation,
-//! or reports why it can do none of these (docs/raft.md, "Forming a cluster").
+//! Prepares the data directory at startup. This node bootstraps a cluster, joins one, completes an interrupted
+//! preparation, or reports why it can do none of these (docs/raft.md, "Forming a cluster").
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,35 +19,35 @@ use engine::cluster::{
 use engine::error::with_causes;
 use engine::{platform, settings};
 
-/// Time for which a founding node with a cluster token listens for members of an existing cluster that list it. Members
+/// How long a bootstrapping node with a cluster token listens for members of an existing cluster that list it. Members
 /// try to connect to an unreachable member at least once a second.
 pub(super) const FOUNDER_LISTENS: Duration = Duration::from_secs(5);
 
-/// Time limit for joining. The other nodes may also be starting.
+/// Timeout for joining. The other nodes may also be starting.
 pub(super) const JOIN_WITHIN: Duration = Duration::from_secs(60);
 
-/// Time limit for one attempt to join: connection, handshake, and the leader's commit of the change.
+/// Timeout for one join attempt: connection, handshake, and the leader's commit of the change.
 const ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
 
 /// Interval of log lines about why a node has not joined yet.
 const LOG_EVERY: Duration = Duration::from_secs(5);
 
-/// Maximum number of times that a joining node follows a reference to the leader without a pause. Otherwise two nodes
-/// that each take the other for the leader would keep it busy.
+/// Maximum number of leader redirects that a joining node follows without a delay. Otherwise two nodes that each
+/// consider the other the leader would keep it in a busy loop.
 const HINTS_MAX: u32 = 3;
 
-/// Time limit for resolving a name only to give advice.
+/// Timeout for a name lookup that is only needed for a hint to the operator.
 const RESOLVE_WITHIN: Duration = Duration::from_secs(1);
 
-/// Pause between two attempts.
+/// Delay between join attempts.
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(300);
 
-/// What must be done before the data folder can be opened.
+/// The action required before the data directory can be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FormationPlan {
-    /// Nothing: the folder is already part of a cluster.
+    /// Nothing: the directory is already part of a cluster.
     Open,
-    /// Found a cluster. The cluster id is set if an interrupted attempt has already chosen it.
+    /// Bootstrap a cluster. The cluster ID is set if an interrupted attempt has already chosen it.
     Found {
         incarnation: Incarnation,
         cluster_id: ClusterId,
@@ -55,14 +55,14 @@ pub(super) enum FormationPlan {
     },
     /// Join a cluster.
     Join { incarnation: Incarnation, begun: bool },
-    /// Ask the other nodes whether to found or to join.
+    /// Query the other nodes to decide whether to bootstrap or to join.
     Gather { incarnation: Incarnation, begun: bool },
 }
 
-/// Decides what to do, from the folder and the settings. Changes nothing.
+/// Decides what to do, based on the directory and the settings. Changes nothing.
 ///
 /// # Errors
-/// The folder belongs to another node, or the settings do not say what to do with an empty folder.
+/// The directory belongs to another node, or the settings do not say what to do with an empty directory.
 pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
     let node_id = NodeId(settings.node_id);
     match folder.stage()? {
@@ -117,7 +117,7 @@ pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Res
 pub(super) const ONLY_ON_LINUX: &str = "on Windows and macOS, rnacos runs as a single node for development: run the nodes \
      of a cluster on Linux or in containers";
 
-/// On a system that is only for development, says so, and refuses a plan with other nodes.
+/// On a development-only platform, logs a notice and rejects a plan that involves other nodes.
 pub(super) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
     if platform::IS_FOR_PRODUCTION {
         return Ok(());
@@ -131,7 +131,8 @@ pub(super) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Refuses if the settings ask for logins in a way that has no effect. The new cluster would be open to everybody.
+/// Fails if the settings request authentication in a way that has no effect, because the new cluster would be
+/// unprotected.
 fn may_found(settings: &settings::Cluster) -> anyhow::Result<()> {
     match &settings.founding_refusal {
         Some(refusal) => bail!("{refusal}"),
@@ -139,10 +140,11 @@ fn may_found(settings: &settings::Cluster) -> anyhow::Result<()> {
     }
 }
 
-/// Founds a cluster with this node as its only member.
+/// Bootstraps a cluster with this node as its only member.
 ///
 /// # Errors
-/// The settings forbid it. Or the disk fails; then the next start can complete the attempt or begin again.
+/// The settings forbid it, or the disk fails. After a disk failure, the next start can complete the attempt or start
+/// over.
 pub(super) fn found(
     folder: &mut Folder,
     settings: &settings::Cluster,
@@ -168,7 +170,7 @@ pub(super) fn found(
     folder.finish(cluster_id, Some(&configuration))?;
     tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
     let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);
-    // With a list of members, the node asks the others before it founds a cluster.
+    // With a list of members, the node queries the others before it bootstraps a cluster.
     if has_peers && settings.members.is_empty() {
         tracing::info!(
             "once a second node has joined, set RNACOS_RAFT_AUTO_INIT=false (or a join address) on this node, so \
@@ -178,7 +180,7 @@ pub(super) fn found(
     Ok(())
 }
 
-/// The error message of a founding node that is listed as a member by another cluster.
+/// The error message for a bootstrapping node that another cluster lists as a member.
 pub(super) fn conflict_sentence(conflict: &Conflict, node: u64) -> String {
     let Conflict {
         cluster_id,
@@ -195,20 +197,20 @@ pub(super) fn conflict_sentence(conflict: &Conflict, node: u64) -> String {
 /// A node that is joining a cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Joining {
-    /// Random incarnation for this data folder.
+    /// Random incarnation for this data directory.
     pub(super) incarnation: Incarnation,
-    /// Whether the folder already contains the incarnation, from an earlier attempt.
+    /// Whether the directory already contains the incarnation, from an earlier attempt.
     pub(super) begun: bool,
-    /// Address of a member found by asking the other nodes; `None` for the one in the settings.
+    /// Address of a member found by querying the other nodes; `None` to use the configured one.
     pub(super) through: Option<String>,
     /// Highest feature level supported by this server.
     pub(super) feature_level: u32,
 }
 
-/// Joins a cluster as a learner. The leader makes it a voter after it has caught up.
+/// Joins a cluster as a learner. The leader promotes it to a voter after it has caught up.
 ///
 /// # Errors
-/// A permanent refusal, with the text of the refusing node, or no answer from any node within a minute.
+/// A node rejects the join permanently (the error contains its message), or no node responds within a minute.
 pub(super) async fn join(
     folder: &mut Folder,
     settings: &settings::Cluster,
@@ -245,8 +247,8 @@ pub(super) async fn join(
         );
     }
     if !begun {
-        // The incarnation is written and synced before any node gets it. So if the join is repeated after a crash, it
-        // is the same member and not another one with the same id.
+        // The incarnation is written and synced before it is sent to any node, so a join that is retried after a crash
+        // adds the same member and not another one with the same ID.
         folder.begin(id, incarnation, None)?;
     }
     if through.is_some() {
@@ -258,20 +260,21 @@ pub(super) async fn join(
     Ok(())
 }
 
-/// The addresses of `host:port`; none if the name is not known yet, as that of a pod which is not ready.
+/// The addresses of `host:port`; empty if the name does not resolve yet, as for a pod that is not ready.
 async fn resolved(address: &str) -> Vec<SocketAddr> {
     let found = tokio::time::timeout(RESOLVE_WITHIN, tokio::net::lookup_host(address)).await;
     found.into_iter().flatten().flatten().collect()
 }
 
-/// Whether an address leads only to this node.
+/// Whether an address resolves only to this node.
 async fn is_own(address: &str, own: &str) -> bool {
     let (found, own_found) = tokio::join!(resolved(address), resolved(own));
     domain::model::address::same(address, own)
         || (!found.is_empty() && found.iter().all(|one| own_found.contains(one)))
 }
 
-/// Warns if other nodes would call this one by IPv6, on which it does not listen. A proxy between them can make that work.
+/// Warns if other nodes would connect to this one over IPv6, on which it does not listen. A proxy between them can make
+/// that work.
 pub(super) async fn warn_of_ipv6(settings: &settings::Settings) {
     let (own, host) = (&settings.cluster.node_address, settings.network.host);
     let found = resolved(own).await;
@@ -283,7 +286,7 @@ pub(super) async fn warn_of_ipv6(settings: &settings::Settings) {
     }
 }
 
-/// Repeats the request until the leader has added `member`. Returns the cluster id.
+/// Retries the request until the leader has added `member`. Returns the cluster ID.
 async fn ask_to_join(
     join_address: &str,
     token: &ClusterToken,

@@ -1,8 +1,9 @@
-//! Gives up the oldest history while writes are refused because data volumes are nearly full. Even deleting a config frees
-//! no space before its content has left the history.
+//! Discards the oldest history while writes are rejected because data volumes are nearly full. Even deleting a config
+//! frees no space until its content has left the history.
 //!
-//! This is the last resort. Each node first merges its tables and cuts its log, and then reports how much it still lacks.
-//! The leader only acts if the history is large enough to give itself and a majority room, and removes no more than that.
+//! This is the last resort. Each node first compacts its tables and its log, and then reports how much space it still
+//! needs. The leader only acts if the history is large enough to free enough space on itself and a majority, and
+//! removes no more than that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,18 +16,18 @@ use crate::service::cluster::members::{MemberSpace, MemberState};
 use domain::state::Reader;
 use engine::consensus::Handle;
 
-/// Interval of the checks for free space.
+/// Interval between free space checks.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Number of checks in a row that must find a lack. In that time each node has cut its log twice.
+/// Number of consecutive checks that must find a shortage. In that time each node has compacted its log twice.
 const LOOKS_MIN: u32 = 5;
 
-/// Pause after the history was found to be too small, because measuring it reads all tables.
+/// Delay after the history was found to be too small, because measuring it reads all tables.
 const USELESS_FOR: Duration = Duration::from_secs(30);
 
-/// Ends with its task.
+/// Reclaims space when needed, until its task is stopped.
 pub(super) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
-    // Reports of the members only count if they take this entry into account.
+    // Member reports only count if they reflect this log entry.
     let (mut looks, mut known_index) = (0, 1);
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
@@ -78,7 +79,8 @@ async fn remove(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Re
     }
 }
 
-/// The least size of rows whose removal gives the leader and a majority room. `None` while that is not known.
+/// The minimum size of rows to remove so that the leader and a majority have enough free space. `None` while that is
+/// unknown.
 fn excess_bytes(
     members: &[MemberState],
     leader: NodeId,

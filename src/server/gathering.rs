@@ -1,9 +1,9 @@
-//! Decides whether a node with an empty data folder founds a cluster or joins an existing one, if it has a list of all
-//! nodes (`RNACOS_RAFT_MEMBERS`). See docs/raft.md, "Forming a cluster".
+//! Decides whether a node with an empty data directory bootstraps a cluster or joins an existing one, if it has a list
+//! of all nodes (`RNACOS_RAFT_MEMBERS`). See docs/raft.md, "Forming a cluster".
 //!
-//! A node that has lost its disk cannot know that it was part of a cluster. So a new cluster is only founded when all
-//! nodes of the list answer and none of them has one. The first node of the list founds it. If a node does not answer,
-//! the others wait for it.
+//! A node that has lost its disk cannot know that it was part of a cluster. A new cluster is therefore only
+//! bootstrapped when all listed nodes respond and none of them has one. The first node of the list bootstraps it. If a
+//! node does not respond, the others wait for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,22 +25,22 @@ use engine::listener::{Listener, ListenerSettings, Unimplemented};
 use engine::settings;
 use engine::shutdown::Shutdown;
 
-/// Time limit for the connection and handshake with one node.
+/// Timeout for the connection and handshake with one node.
 const DIAL_WITHIN: Duration = Duration::from_secs(2);
 
-/// Time limit for an answer. A membership change takes up to 10 s.
+/// Timeout for a response. A membership change takes up to 10 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(12);
 
-/// Pause between two rounds.
+/// Delay between rounds.
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// Interval of log lines about missing nodes.
 const LOG_EVERY: Duration = Duration::from_secs(5);
 
-/// What this node should do.
+/// The decision whether this node bootstraps or joins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Gathered {
-    /// Found the cluster.
+    /// Bootstrap the cluster.
     Founder,
     /// Join the cluster of the member at this address.
     Member(String),
@@ -53,8 +53,8 @@ enum NodeState {
     Silence(String),
 }
 
-/// Listens on the peer port while this node is not part of a cluster. It answers that there is no cluster, and learns
-/// of existing clusters that list this node.
+/// Listens on the peer port while this node is not part of a cluster. It responds that there is no cluster, and detects
+/// existing clusters that list this node.
 pub(super) struct Anteroom {
     pub(super) peers: Arc<Peers>,
     shutdown: Shutdown,
@@ -97,10 +97,10 @@ impl Anteroom {
     }
 }
 
-/// Waits until it is known what this node should do.
+/// Waits until it is clear whether this node should bootstrap or join.
 ///
 /// # Errors
-/// A permanent refusal, because of another token or because of TLS.
+/// A node rejects this one permanently, because of a token mismatch or TLS.
 pub(super) async fn gather(
     settings: &settings::Cluster,
     token: &ClusterToken,
@@ -197,10 +197,10 @@ fn joiner(settings: &settings::Cluster) -> Identity {
 }
 
 /// Removes the previous incarnation of this node from the cluster, if it is a member with the same address as this
-/// node: it can no longer run, and its data are lost. The leader refuses this if no majority would remain.
+/// node: it can no longer run, and its data is lost. The leader rejects this if no majority would remain.
 ///
 /// # Errors
-/// No member has made the change within the time limit for joining. The next start tries again.
+/// No member applied the change within the join timeout. The next start retries.
 pub(super) async fn replace_former(
     member: &Member,
     through: &str,
@@ -213,7 +213,7 @@ pub(super) async fn replace_former(
     loop {
         let obstacle = match remove_former(member, &address, settings, token).await {
             Ok(Step::Done) => return Ok(()),
-            // The other members may for a moment still take the previous incarnation of this node for the leader.
+            // The other members may briefly still consider the previous incarnation of this node the leader.
             Ok(Step::Ask(leader)) if leader != address && leader != member.address => {
                 address = leader;
                 continue;

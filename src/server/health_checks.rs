@@ -13,7 +13,7 @@ use engine::probe::{Allowed, Asker, Guard, Probes, ProbesParts};
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
-/// Time limit for a result to be applied. After it, the next check reports it again.
+/// Timeout for applying a result. When it expires, the next check reports the result again.
 const APPLIED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The health checks, with access to the log as soon as there is one.
@@ -25,7 +25,7 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    /// Loads the persistent instances from the state. No checks are made yet.
+    /// Loads the persistent instances from the state. No checks run yet.
     pub(super) async fn open(
         settings: &Naming,
         discovery: Arc<Discovery>,

@@ -1,4 +1,4 @@
-//! Carries out the requests that `rnacos user`, `role` and `permission` have written into the data folder.
+//! Executes the requests that `rnacos user`, `role` and `permission` write into the data directory.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use engine::error::Error;
 use engine::local_command::{Arrivals, LocalAnswer, LocalCommand, NodeAddress};
 use engine::settings::Settings;
 
-/// Pause after a request that could not be carried out.
+/// Retry delay after a request could not be executed.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// Carries out requests until the server stops.
+/// Executes requests until the server stops.
 pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
     let arrivals = match Arrivals::of(&folder) {
         Ok(arrivals) => arrivals,
@@ -59,7 +59,8 @@ async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
     answered.map_err(|error| error.to_string())
 }
 
-/// Records the ports of this node for commands that select it by its data directory. A full disk must not prevent the start.
+/// Records the ports of this node for commands that select it by its data directory. A full disk must not prevent
+/// startup.
 pub(super) async fn store_address(settings: &Settings, ports: &Ports) {
     let (directory, http, grpc) = (
         settings.storage.dir.clone(),

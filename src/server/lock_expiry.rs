@@ -1,4 +1,4 @@
-//! Ends expired leases, waits and offers of distributed locks with logged commands.
+//! Expires the leases, waits and offers of distributed locks through logged commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use domain::state::{Command, LOCK_ENDS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval of the checks, which is also the maximum delay after a lease has expired.
+/// Interval between checks, which is also the maximum delay after a lease has expired.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 
-/// Time limit for a command to be applied. After it, the next check tries again.
+/// Timeout for applying a command. When it expires, the next check retries.
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// Ends expired leases. Ends with its task.
+/// Releases expired leases. Runs until its task is stopped.
 pub(super) async fn end(handle: Handle, locks: Arc<AppliedLocks>) {
     let failures = FailureLog::new("releasing expired lock leases");
     loop {

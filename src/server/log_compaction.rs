@@ -1,6 +1,6 @@
-//! Cuts the log of a node with few writes.
+//! Periodically compacts the log of a node with few writes.
 //!
-//! The intervals go by the wall clock, which also runs while a machine is suspended. An early cut loses nothing.
+//! The intervals use the wall clock, which also advances while a machine is suspended. Compacting early loses nothing.
 
 use std::time::Duration;
 
@@ -12,14 +12,15 @@ use engine::consensus::Handle;
 /// Interval at which the clock is read.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Time from the start to the first cut of the log.
+/// Delay from startup to the first log compaction.
 const FIRST_CUT_AFTER_MS: i64 = 10_000;
 
-/// Interval of the cuts, and the same while the volume is nearly full.
+/// Compaction interval, normally and while the volume is nearly full.
 const CUT_EVERY_MS: i64 = 3_600_000;
 const CUT_EVERY_WHEN_LOW_MS: i64 = 2_000;
 
-/// Whether the interval has passed since `last_ms`, or the clock was set back. `last_ms` is then the present time.
+/// Whether the interval has passed since `last_ms`, or the clock was set back. If so, sets `last_ms` to the current
+/// time.
 fn has_passed(last_ms: &mut i64, interval_ms: i64) -> bool {
     let now_ms = clock::wall_ms();
     let has_passed = !(0..interval_ms).contains(&(now_ms - *last_ms));
@@ -29,7 +30,7 @@ fn has_passed(last_ms: &mut i64, interval_ms: i64) -> bool {
     has_passed
 }
 
-/// Cuts the log of a node with few writes. Ends with its task.
+/// Compacts the log of a node with few writes. Runs until its task is stopped.
 pub(super) async fn cut_log(handle: Handle) {
     let mut last_ms = clock::wall_ms() - CUT_EVERY_MS + FIRST_CUT_AFTER_MS;
     loop {

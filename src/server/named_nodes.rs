@@ -1,7 +1,7 @@
-//! Notices that the settings name nodes of another cluster than that of the data folder.
+//! Detects when the configured nodes belong to a different cluster than the data directory.
 //!
-//! `RNACOS_RAFT_JOIN_ADDR` and `RNACOS_RAFT_MEMBERS` only matter for an empty folder. If a node has founded a cluster before
-//! they were set, they would have no effect, and there would be two clusters without anybody noticing.
+//! `RNACOS_RAFT_JOIN_ADDR` and `RNACOS_RAFT_MEMBERS` only matter for an empty directory. If a node bootstrapped a
+//! cluster before they were set, they have no effect, and two separate clusters could go unnoticed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,16 +15,17 @@ use engine::cluster::{ClusterToken, Credentials, Identity, Kind, PeerClient, Tar
 use engine::consensus::Handle;
 use engine::settings::Cluster;
 
-/// Interval of the checks.
+/// Interval between checks.
 const CHECK_EVERY: Duration = Duration::from_secs(60);
 
-/// Time until the first check, in which a leader is found.
+/// Delay before the first check, to allow time for a leader election.
 const CHECK_FIRST: Duration = Duration::from_secs(3);
 
-/// Time limit for the connection to one node.
+/// Timeout for connecting to one node.
 const ASK_WITHIN: Duration = Duration::from_secs(3);
 
-/// Checks until the task is dropped. A difference is logged once, and shown by `rnacos cluster status` as long as it exists.
+/// Checks until the task is dropped. A mismatch is logged once, and shown by `rnacos cluster status` as long as it
+/// exists.
 pub(super) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster, peers: Arc<Peers>) {
     let named = named(&settings);
     if named.is_empty() {
@@ -78,7 +79,7 @@ fn is_member(configuration: &Configuration, address: &str) -> bool {
         .any(|member| address::same(&member.address, address))
 }
 
-/// The cluster of the node at this address; `None` if it does not answer or has none yet.
+/// The cluster of the node at this address; `None` if it does not respond or has none yet.
 async fn cluster_at(address: &str, credentials: &Credentials) -> Option<ClusterId> {
     let client = PeerClient::connect(address, credentials, Target::default(), ASK_WITHIN).await;
     client.ok()?.door().identity.cluster_id

@@ -2,8 +2,8 @@
 //! gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with logged commands that
 //! skip everything changed in the meantime.
 //!
-//! Imported settings stay until their service has had an instance, because its applications may move weeks later. The same
-//! command ends that wait.
+//! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
+//! later. The same command ends that exemption.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -19,15 +19,15 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::{Discovery, Readiness};
 
-/// Interval of the checks.
+/// Interval between checks.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-/// Time for which unused settings are kept, in ms (Nacos: `empty-service.expired-time`).
+/// How long unused settings are kept, in milliseconds (Nacos: `empty-service.expired-time`).
 const KEPT_MS: u64 = 60_000;
-/// Time limit for a removal to be applied. After it, the next check tries again.
+/// Timeout for applying a removal. When it expires, the next check retries.
 const SWEEP_WITHIN: Duration = Duration::from_secs(10);
 /// Number of services, and of instances, in one command. Each service costs the applier three scans, and writes wait meanwhile.
 const SWEPT_MAX: usize = 64;
-/// Number of lookups in the registry while its lock is held.
+/// Number of registry lookups per lock acquisition.
 const LOOKED_UP: usize = 256;
 
 /// Unused items, with the time at which they became unused and the log index of their last change.
@@ -59,7 +59,7 @@ impl<T: Clone + Eq + Hash> Idle<T> {
     }
 }
 
-/// Removes unused settings. Ends with its task. With `keep_services`, only overrides of instances are removed.
+/// Removes unused settings. Runs until its task is stopped. With `keep_services`, only instance overrides are removed.
 pub(super) async fn sweep(
     handle: Handle,
     reader: Arc<Reader>,
@@ -96,11 +96,11 @@ pub(super) async fn sweep(
 type Services = Vec<(ServiceKey, Index)>;
 type GoneInstances = Vec<((ServiceKey, Endpoint), Index)>;
 
-/// What a check has found.
+/// The result of a check.
 struct Found {
     /// Services with settings but no instances, except those that await their first one.
     empty: Services,
-    /// Services that await their first instance, and have it.
+    /// Services that were awaiting their first instance and now have one.
     arrived: Services,
     /// Overrides without an instance.
     gone: GoneInstances,
@@ -126,8 +126,8 @@ fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<F
     }
     let mut gone = Vec::new();
     let mut overridden = reader.naming_overrides()?;
-    // Overrides with an end time belong to machines under maintenance. These may be away for long, and must not get
-    // traffic as soon as they return.
+    // Overrides with an end time belong to machines under maintenance. These may be down for a long time, and must not
+    // receive traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
     for part in overridden.chunks(LOOKED_UP) {
         discovery.with_registry(|registry, _| {

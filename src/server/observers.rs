@@ -1,4 +1,5 @@
-//! Parts that follow the replicated state. They are opened before the core, which then reports every change to them.
+//! Components that observe the replicated state. They are opened before the core, which then reports every change to
+//! them.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use engine::push::{ConfigPush, NamingPush, UdpPush};
 use engine::settings::{Naming, Settings};
 use engine::shutdown::Shutdown;
 
-/// The parts that follow the replicated state, and those that follow the registry.
+/// The components that observe the replicated state or the registry.
 #[derive(Clone, Debug)]
 pub(super) struct Observers {
     /// The service registry.
@@ -34,14 +35,14 @@ pub(super) struct Observers {
     pub(super) udp_push: Arc<UdpPush>,
     /// Services that have lost their last instance.
     pub(super) lost: Arc<LostServices>,
-    /// Wakes the follower of another registry.
+    /// Wakes the task that syncs with a remote registry.
     pub(super) followed: Arc<Changes>,
     /// Runtime switches.
     pub(super) board: Arc<Board>,
     /// Wakes the tasks of webhooks.
     pub(super) hooks: Arc<Wakeups>,
     pub(super) locks: Arc<AppliedLocks>,
-    /// Wakes the task that publishes proposals at a given time.
+    /// Wakes the task that publishes scheduled proposals.
     pub(super) schedules: Arc<Schedules>,
     /// MCP servers by name.
     pub(super) mcp_servers: Arc<McpIndex>,
@@ -51,13 +52,13 @@ pub(super) struct Observers {
     pub(super) checks: Checks,
     /// Clients that listen to configs.
     pub(super) config_push: Arc<ConfigPush>,
-    /// Must know the memory of the configs in `reader`.
+    /// Must be kept informed of the memory used by the configs in `reader`.
     capacity: Arc<Capacity>,
     reader: Arc<Reader>,
 }
 
 impl Observers {
-    /// Reads from the state what each part needs.
+    /// Loads the data that each component needs from the state.
     pub(super) async fn open(
         node: NodeId,
         settings: &Settings,
@@ -107,7 +108,7 @@ impl Observers {
         })
     }
 
-    /// Reports changes of the state to all parts, in this order. Called on the applier's thread, in log order.
+    /// Reports state changes to all components, in this order. Called on the applier's thread, in log order.
     pub(super) fn on_change(&self) -> Box<dyn FnMut(Vec<Event>) + Send> {
         let parts = self.clone();
         Box::new(move |events| {
@@ -125,7 +126,7 @@ impl Observers {
         })
     }
 
-    /// Disconnects all clients when the registry must be built anew, so that they register again.
+    /// Disconnects all clients when the registry must be rebuilt, so that they register again.
     pub(super) fn disconnect_on_reload(&self, connections: Arc<Connections>) {
         let subscribed = Arc::clone(&self.naming_push);
         self.discovery.set_hang_up(Box::new(move || {
@@ -134,7 +135,7 @@ impl Observers {
         }));
     }
 
-    /// Starts the tasks of all parts. They end with `node`.
+    /// Starts the tasks of all components. They stop with `node`.
     pub(super) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
         node.spawn_while_running(Arc::clone(&self.config_push).run());
         self.checks.clone().start(handle.clone(), node);

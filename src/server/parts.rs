@@ -47,7 +47,7 @@ use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 use storage::WriterMetrics;
 
-/// What the services are built from.
+/// The dependencies from which the services are built.
 pub(super) struct Foundation<'a> {
     pub(super) settings: &'a Settings,
     pub(super) tuning: &'a Tuning,
@@ -58,7 +58,7 @@ pub(super) struct Foundation<'a> {
     pub(super) handle: &'a Handle,
     /// Metrics of the log writer.
     pub(super) writer: Arc<WriterMetrics>,
-    /// Signalled when clients must leave.
+    /// Signalled when clients must be disconnected.
     pub(super) stopping: &'a Shutdown,
 }
 
@@ -265,8 +265,8 @@ fn ai_registry(
     )
 }
 
-/// Starts the tasks of the services. They end when clients must leave. `committed` is the index that this node knew to be
-/// committed at its start. The result becomes true when this node must repair itself.
+/// Starts the tasks of the services. They stop when clients must be disconnected. `committed` is the index that this
+/// node knew to be committed at startup. The result becomes true when this node must repair itself.
 pub(super) async fn start(
     services: &Arc<Services>,
     from: &Foundation<'_>,
@@ -328,7 +328,7 @@ pub(super) async fn start(
     Ok(is_repair_due)
 }
 
-/// Starts the tasks whose work is due by the wall clock.
+/// Starts the tasks that are scheduled by the wall clock.
 fn start_by_wall_clock(services: &Services, from: &Foundation<'_>) {
     let Foundation {
         settings,

@@ -21,14 +21,14 @@ pub(super) struct PeerConnections {
     pub(super) transport: Transport,
     pub(super) credentials: Credentials,
     local: Local,
-    /// The newest known start of each member.
+    /// The latest known boot of each member.
     starts: Starts,
     folder: PathBuf,
     network: Shutdown,
 }
 
 impl PeerConnections {
-    /// Prepares the connections of a node with this data folder. They end with `network`.
+    /// Prepares the connections of a node with this data directory. They close with `network`.
     pub(super) fn new(
         settings: &Settings,
         token: ClusterToken,
@@ -64,7 +64,7 @@ impl PeerConnections {
         })
     }
 
-    /// Reads how far the logs in `aside/` reach, for `rnacos cluster status`.
+    /// Reads the extent of the quarantined logs in `aside/`, for `rnacos cluster status`.
     pub(super) async fn note_quarantined_logs(&self) {
         let dir = self.folder.clone();
         let logs = super::blocking(move || storage::recover::quarantined_logs(dir)).await;
@@ -74,7 +74,7 @@ impl PeerConnections {
         }
     }
 
-    /// Connects the registry with those of other nodes. Returns what answers other nodes on the gRPC port.
+    /// Connects the registry with those of other nodes. Returns the server that handles peers on the gRPC port.
     pub(super) fn connect(&self, registry: &Arc<Discovery>) -> Arc<Door> {
         let links = Links::new(&self.transport, LinkEnd::of(registry), self.network.clone());
         registry.attach(links.clone());
@@ -93,7 +93,7 @@ impl PeerConnections {
         self.credentials.token.is_set()
     }
 
-    /// Stores the newest known start of each member after each change. Ends with its task.
+    /// Persists the latest known boot of each member after each change. Runs until its task is stopped.
     pub(super) fn keep_starts(&self) -> impl Future<Output = ()> + Send + 'static {
         starts::keep(self.starts.clone(), self.folder.clone())
     }
@@ -104,7 +104,7 @@ impl PeerConnections {
     }
 }
 
-/// Joins `cluster` and `consensus`, which may not know each other.
+/// Adapter between `cluster` and `consensus`, which must not depend on each other.
 struct Wire(Transport);
 
 impl consensus::Transport for Wire {

@@ -1,5 +1,5 @@
-//! Handles what other nodes send: raft messages go to the core's loop, calls to the leader. If an existing cluster
-//! lists this node, it must not found another one; after it is part of a cluster, such observations have no effect.
+//! Handles traffic from other nodes: raft messages go to the core's loop, calls to the leader. If an existing cluster
+//! lists this node, it must not bootstrap another one; once it is part of a cluster, such observations have no effect.
 
 mod membership;
 mod warnings;
@@ -32,12 +32,12 @@ const LEVELS_MAX: usize = 1_024;
 /// Larger boot numbers are ignored, because it must always be possible to increment them.
 const BOOT_MAX: u64 = u64::MAX / 2;
 
-/// An existing cluster lists this node as a member although its data folder is empty.
+/// An existing cluster lists this node as a member although its data directory is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Conflict {
     /// The existing cluster.
     pub(super) cluster_id: ClusterId,
-    /// The node from which this is known.
+    /// The node that reported the conflict.
     pub(super) reported_by: NodeId,
     /// Address of that node.
     pub(super) address: String,
@@ -54,11 +54,11 @@ pub(super) struct Peers {
     /// members.
     levels: Mutex<HashMap<NodeId, (Incarnation, u32)>>,
     conflict: watch::Sender<Option<Conflict>>,
-    /// The newest start of this data folder seen by members, if it is later than the current one.
+    /// The latest boot of this data directory seen by members, if it is later than the current one.
     old_copy: watch::Sender<Option<Boot>>,
     /// Report of a node that has left this cluster and now has a cluster of its own.
     left_behind: OnceLock<String>,
-    /// The logs in `aside/`. They only change at a start.
+    /// The quarantined logs in `aside/`. They only change at startup.
     quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
     /// Warnings about other nodes for the operator.
     pub(super) warnings: Warnings,
@@ -100,7 +100,7 @@ impl Peers {
         assert!(self.running.set(running).is_ok(), "a node is started only once");
     }
 
-    /// Begins to answer questions of other nodes.
+    /// Starts serving queries from other nodes.
     pub(super) fn attach_services(&self, services: &Arc<Services>) {
         assert!(
             self.services.set(Arc::downgrade(services)).is_ok(),
@@ -121,7 +121,7 @@ impl Peers {
         self.conflict.subscribe()
     }
 
-    /// Notifies when members have seen a later start of this data folder.
+    /// Notifies when members have seen a later boot of this data directory.
     pub(super) fn old_copy(&self) -> watch::Receiver<Option<Boot>> {
         self.old_copy.subscribe()
     }
@@ -131,9 +131,10 @@ impl Peers {
         self.local.get().cluster_id
     }
 
-    /// `member` is a member of some cluster and has connected to this node's address, so that cluster lists this address
-    /// or node id. Founding another cluster would split it. A node that is already part of a cluster ignores this: the
-    /// address may have belonged to another node before, or the caller may have been left behind by a recovery.
+    /// Records that `member`, a member of some cluster, has connected to this node's address, so that cluster lists
+    /// this address or node ID. Bootstrapping another cluster would split it. A node that is already part of a cluster
+    /// ignores this: the address may have belonged to another node before, or the caller may have been left behind by a
+    /// recovery.
     fn note_listing(&self, member: &PeerIdentity) {
         let is_forming = self.local.get().cluster_id.is_none();
         if let (Kind::Member, Some(cluster_id), true) = (member.kind, member.identity.cluster_id, is_forming)

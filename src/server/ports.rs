@@ -18,26 +18,26 @@ use engine::open_files::OpenFiles;
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 
-/// The ports for HTTP and DNS, and what the ports have in common.
+/// The HTTP and DNS ports, and the state shared by all ports.
 #[derive(Debug)]
 pub(super) struct Ports {
     http: Entrance,
     /// The separate port of the console.
     console: Option<Entrance>,
     pub(super) dns: Option<DnsPort>,
-    /// What probes are told until the server has started.
+    /// The status reported to probes until the server has started.
     pub(super) startup: Startup,
     pub(super) http_address: SocketAddr,
     pub(super) grpc_address: SocketAddr,
     pub(super) certificates: Certificates,
-    /// The limits that follow from the memory and the open files.
+    /// The limits derived from memory and the open file limit.
     pub(super) capacity: Arc<Capacity>,
     files: Arc<OpenFiles>,
 }
 
 impl Ports {
-    /// Opens all ports. The listener is that of the gRPC port. If the settings leave the choice of that port to the
-    /// system, they get the address for other nodes.
+    /// Opens all ports. The returned listener is that of the gRPC port. If the OS chooses that port, the settings are
+    /// updated with the resulting address for other nodes.
     pub(super) async fn open(settings: &mut Settings) -> anyhow::Result<(Ports, Listener)> {
         let http = bind_http(settings.network.http_address()).await?;
         let http_address = http.local_addr()?;
@@ -75,7 +75,7 @@ impl Ports {
         Ok((ports, listener))
     }
 
-    /// Carries out a step of the start, and answers probes meanwhile. The step may tell them what it waits for.
+    /// Runs a startup step while serving probes. The step may report to them what it is waiting for.
     pub(super) async fn during<T>(&self, step: impl Future<Output = T>) -> T {
         self.startup
             .set("this node is starting and loading its data directory");
@@ -94,7 +94,7 @@ impl Ports {
         }
     }
 
-    /// Answers HTTP requests and DNS questions until `stopping` begins.
+    /// Serves HTTP requests and DNS queries until `stopping` is triggered.
     pub(super) fn serve(self, services: &Arc<Services>, stopping: &Shutdown) {
         self.startup.finish();
         if let Some(dns) = self.dns {

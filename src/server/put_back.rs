@@ -1,5 +1,5 @@
-//! Gives traffic back to instances that were taken out for a limited time, when that time has passed. Only the leader
-//! does this. Its command has no effect on settings that were changed in the meantime.
+//! Brings instances that were taken offline temporarily back online when their time expires. Only the leader does this.
+//! Its command has no effect on settings that were changed in the meantime.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,14 +12,14 @@ use domain::state::{Author, Command, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval of the checks, which is also the maximum delay.
+/// Interval between checks, which is also the maximum delay.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// Time limit for a change to be applied. After it, the next check tries again.
+/// Timeout for applying a change. When it expires, the next check retries.
 const WITHIN: Duration = Duration::from_secs(10);
 /// The author of these changes in the audit log.
 const AUTHOR: &str = "rnacos";
 
-/// Makes the changes when they are due. Ends with its task.
+/// Re-enables instances when they are due. Runs until its task is stopped.
 pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>, wall_clock: Arc<WallClock>) {
     let reading = FailureLog::new("reading offline instances");
     let writing = FailureLog::new("bringing instances back online");

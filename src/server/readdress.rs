@@ -7,14 +7,14 @@ use raft::{Change, Member};
 use engine::cluster::{Call, CallReply, Transport, WhyRefused};
 use engine::consensus::{Handle, NodeStatus};
 
-/// Pause between two attempts.
+/// Delay between attempts.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Time limit for one attempt.
+/// Timeout for one attempt.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
 
-/// Proposes `address` as the new address of this node whenever the membership has another one. It never ends: a node that
-/// starts with an old log may find its address there, and read of a later change afterwards.
+/// Proposes `address` as the new address of this node whenever the membership has a different one. Never returns,
+/// because a node that starts with an old log may find its address there and only later receive a change to it.
 pub(super) async fn announce(handle: Handle, transport: Transport, address: String) {
     loop {
         let status = handle.status();

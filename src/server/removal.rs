@@ -1,15 +1,15 @@
 //! Detects that this node was removed from the cluster.
 //!
-//! The entry that removes a voter is not sent to that voter (thesis §4.2.3). It gets no further messages, requests
-//! votes in vain, and would serve its last state for ever. So a node that has had no leader for a while asks the
-//! members it knows for their status.
+//! The entry that removes a voter is not sent to that voter (thesis §4.2.3). It receives no more messages, requests
+//! votes without success, and would serve its last state forever. A node that has had no leader for a while therefore
+//! queries the members it knows for their status.
 //!
 //! The membership reported by a leader may be uncommitted, and a later leader may undo it. So it takes two checks to
 //! decide:
 //!
-//! 1. A leader reports a membership without this incarnation. Its term is not lower than the one known here, and it has
-//!    committed everything that this node knows to be committed. (The second condition excludes a leader that runs on
-//!    an older copy of its data folder.) `last` is the end of its log.
+//! 1. A leader reports a membership without this incarnation. Its term is not lower than the local one, and it has
+//!    committed everything that this node knows to be committed. (The second condition excludes a leader that runs on a
+//!    stale copy of its data directory.) `last` is the end of its log.
 //! 2. The same leader, in the same term, has committed `last` and still does not list this incarnation.
 //!
 //! The membership seen in the first check is at or below `last`, so it is now committed. A committed removal is final
@@ -24,20 +24,20 @@ use tokio::sync::watch;
 use engine::cluster::{Call, CallReply, StatusReport, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
-/// Interval of the checks. An ordinary election takes less time.
+/// Interval between checks. An ordinary election takes less time.
 const CHECK_EVERY: Duration = Duration::from_millis(1_500);
 
 /// Interval for a node that has not had a leader since it started. A member hears from the leader within two heartbeats
 /// after its first connection. A node that was removed while it was stopped should not serve outdated data for long.
 const CHECK_FIRST: Duration = Duration::from_millis(250);
 
-/// Time limit for asking one member.
+/// Timeout for querying one member.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 /// This node was removed from its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Removal {
-    /// Id of this node.
+    /// ID of this node.
     node: NodeId,
     /// The leader that has reported the removal.
     reported_by: NodeId,

@@ -1,8 +1,8 @@
-//! Decides when a member with a damaged table repairs itself. It then starts anew within its process, moves the damaged
-//! database aside, and gets its content again from its log or from the leader.
+//! Decides when a member with a corrupt table repairs itself. It then restarts within its process, quarantines the
+//! corrupt database, and restores its data from its log or from the leader.
 //!
-//! Meanwhile it may not count for the majority. So members repair one at a time, the lowest id first, and only while the
-//! others are a majority without them. The leader must have intact tables, because it sends them.
+//! During the repair it may not count towards the majority. Members therefore repair one at a time, lowest ID first,
+//! and only while the others form a majority without them. The leader must have intact tables, because it sends them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,29 +16,30 @@ use domain::state::Reader;
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval at which a damaged member asks the others.
+/// Interval at which a corrupt member queries the others.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
-/// Number of looks in a row that must allow the repair. Two members that find damage at the same time see each other then.
+/// Number of consecutive checks that must allow the repair, so that two members that find corruption at the same time
+/// see each other.
 const LOOKS_MIN: u32 = 2;
 
-/// The same while a voter does not answer. It may be starting anew for its own repair.
+/// Number of consecutive checks required while a voter is unresponsive. It may be restarting for its own repair.
 const LOOKS_MIN_IF_SILENT: u32 = 15;
 
-/// Time limit for a damaged leader to hand over.
+/// Timeout for a corrupt leader to transfer leadership.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
 
-/// What a damaged member does next.
+/// The next action of a corrupt member.
 #[derive(Debug, PartialEq, Eq)]
 enum Step {
     Wait,
-    /// The leader gives its role to this member.
+    /// The leader transfers leadership to this member.
     HandOver(NodeId),
-    /// Repair, once this many looks in a row have said so.
+    /// Repair, once this many consecutive checks have allowed it.
     Repair(u32),
 }
 
-/// Sets `is_due` when this node must repair itself now. Ends with its task.
+/// Sets `is_due` when this node must repair itself. Runs until its task is stopped.
 pub(super) async fn watch(
     cluster: Arc<Cluster>,
     handle: Handle,
@@ -70,7 +71,8 @@ pub(super) async fn watch(
     }
 }
 
-/// The damaged tables stay in `aside/`. Beside them, the volume must hold a snapshot and the new tables.
+/// Whether the volume has space for a snapshot and the new tables, in addition to the corrupt tables, which stay in
+/// `aside/`.
 fn has_room_for_copy(member: &MemberState) -> bool {
     member.space == MemberSpace::Ample && member.free_bytes >= 3 * member.stored_bytes
 }
@@ -92,7 +94,7 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> S
         .filter(|member| member.role == MemberRole::Leader)
         .max_by_key(|member| member.term);
     let Some(leader) = leader else { return Step::Wait };
-    // Also without a majority of others: a new member needs a leader that can send its tables.
+    // This applies even if the others are not a majority: a new member needs a leader that can send its tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
         return intact.map_or(Step::Wait, |member| Step::HandOver(NodeId(member.id)));
@@ -117,7 +119,8 @@ mod tests {
     use super::*;
     use crate::service::cluster::members::FolderState;
 
-    /// One letter for each member from node 1 on: intact, damaged, damaged and full, catching up, silent. The leader has a capital.
+    /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
+    /// (unresponsive). The leader's letter is upper case.
     fn step(letters: &str, here: u64) -> Step {
         let member = |(id, letter): (u64, char)| MemberState {
             id,

@@ -1,9 +1,9 @@
 //! Removes expired history and audit rows. The leader does this with logged commands, so that every node removes the
-//! same rows, and in small portions, so that writes are not delayed.
+//! same rows, and in small batches, so that writes are not delayed.
 //!
-//! Retention is slow on purpose, so that a wrong clock costs little even on a single node. Its interval runs on the
-//! monotonic clock. A trim needs a wall clock that has not jumped for a whole interval, and removes at most the oldest
-//! day of rows.
+//! Retention is deliberately slow, so that a wrong clock causes little data loss even on a single node. Its interval
+//! uses the monotonic clock. A trim requires a wall clock that has not jumped for a whole interval, and removes at most
+//! the oldest day of rows.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,10 +23,10 @@ const HISTORY_KEPT_MS: i64 = 30 * DAY_MS;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Maximum interval of the checks whether a trim is due.
+/// Maximum interval between checks for a due trim.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Time limit for a portion to be applied.
+/// Timeout for applying a batch.
 const TRIM_WITHIN: Duration = Duration::from_secs(10);
 
 /// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
@@ -59,7 +59,7 @@ impl Retention {
         }
     }
 
-    /// Ends with its task.
+    /// Trims expired rows until its task is stopped.
     pub(super) async fn run(self) {
         let failures = FailureLog::new("removing expired history and audit rows");
         let (mut last, mut is_setting_applied) = (clock::now(), false);
@@ -72,7 +72,7 @@ impl Retention {
             {
                 is_setting_applied = failures.check(self.apply_setting(now_ms).await).is_some();
             }
-            // Followers count the intervals too. Otherwise each new leader would trim at once.
+            // Followers count the intervals too. Otherwise each new leader would trim immediately.
             if last.elapsed() < self.interval {
                 continue;
             }
@@ -84,7 +84,7 @@ impl Retention {
         }
     }
 
-    /// If `RNACOS_AUDIT_DAYS` was reduced, removes the days that it no longer covers at once.
+    /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the days that it no longer covers.
     async fn apply_setting(&self, now_ms: i64) -> anyhow::Result<()> {
         let (file, days) = (self.applied_file.clone(), self.audit_days);
         let before = blocking(move || read_days(&file)).await??;
@@ -137,7 +137,7 @@ impl Retention {
     }
 }
 
-/// A missing or damaged file counts as the default.
+/// A missing or corrupt file counts as the default.
 fn read_days(file: &Path) -> Result<u32, storage::StorageError> {
     let text = storage::read_whole_file(file)?.and_then(|bytes| String::from_utf8(bytes).ok());
     Ok(text
@@ -160,7 +160,7 @@ pub(super) async fn remove_history(
     .await
 }
 
-/// Removes at most `rows_max` rows. `portion` is the command for a part of them. Returns their number.
+/// Removes at most `rows_max` rows. `portion` builds the command for one batch. Returns the number removed.
 async fn remove(handle: &Handle, rows_max: u64, portion: impl Fn(u32) -> Command) -> anyhow::Result<u64> {
     let mut removed = 0;
     loop {

@@ -19,8 +19,8 @@ pub(super) fn say_stopping() {
 
 /// Reports regularly that the process is alive, twice as often as required, if a watchdog is configured.
 ///
-/// The task lasts as long as the runtime, because a repair stops the server and starts it again within the process. It
-/// runs beside the core's loop, so it stops reporting if the runtime is blocked.
+/// The task lives as long as the runtime, because a repair restarts the server within the process. It runs alongside
+/// the core's loop, so it stops reporting if the runtime is blocked.
 fn feed_watchdog() {
     static IS_RUNNING: AtomicBool = AtomicBool::new(false);
     struct Running;

@@ -1,8 +1,8 @@
-//! Stores the newest known start of each member in the file `starts` of the data folder. Without it, members that
-//! restart at the same time could not detect one that comes back with an older copy of its data folder.
+//! Stores the latest known boot of each member in the file `starts` in the data directory. Without it, members that
+//! restart at the same time could not detect one that returns with a stale copy of its data directory.
 //!
-//! The file has one line for each member: node, incarnation, boot number, process number. If it is missing or
-//! damaged, only this protection is lost.
+//! The file has one line per member: node, incarnation, boot number, process number. If it is missing or corrupt, only
+//! this protection is lost.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use raft::{Boot, Incarnation, NodeId};
 use super::blocking;
 use engine::cluster::{Start, Starts};
 
-/// Loads the starts stored by the previous run.
+/// Loads the boots stored by the previous run.
 pub(super) fn load(folder: &Path) -> Result<Starts, storage::StorageError> {
     let bytes = storage::read_whole_file(&path(folder))?.unwrap_or_default();
     Ok(Starts::new(
@@ -22,7 +22,7 @@ pub(super) fn load(folder: &Path) -> Result<Starts, storage::StorageError> {
     ))
 }
 
-/// Writes the file after each change. Ends with its task.
+/// Writes the file after each change. Runs until its task is stopped.
 pub(super) async fn keep(starts: Starts, folder: PathBuf) {
     let mut changes = starts.changes();
     while changes.changed().await.is_ok() {

@@ -9,7 +9,7 @@ pub struct Tuning {
     /// Highest feature level supported by this server. Tests of rolling upgrades use other values to simulate other
     /// versions. Default: [`domain::state::FEATURE_LEVEL_MAX`].
     pub feature_level: u32,
-    /// Number of applied bytes after which the state is synced and the log is cut. Default 16 MiB.
+    /// Number of applied bytes after which the state is synced and the log is compacted. Default 16 MiB.
     pub compact_every_bytes: usize,
 }
 

@@ -1,4 +1,5 @@
-//! Tasks for the cluster and its log, which run as long as the core. Those that write do so only on the leader.
+//! Background tasks for the cluster and its log, which run as long as the core. Those that write do so only on the
+//! leader.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use engine::consensus::Handle;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
-/// Starts the tasks. They end with `node`. Returns the removal of this node from the cluster, if it happens.
+/// Starts the tasks, which stop with `node`. Returns a receiver that reports if this node is removed from the cluster.
 pub(super) fn start(
     settings: &Settings,
     connections: &PeerConnections,

@@ -1,4 +1,5 @@
-//! The audit log for everybody: the rows about what a caller may read, and one row for each change in the AI registry.
+//! The activity feed, a view of the audit log for all users: only rows about resources that the caller may read, with
+//! the rows of each AI registry change merged into one.
 
 use std::collections::HashMap;
 use std::io::{self, Write};
@@ -20,31 +21,32 @@ use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest};
 use domain::state::Record;
 use engine::error::Result;
 
-/// Rows of one entry of the AI registry can belong to one change if they are at most this far apart, ms.
+/// Maximum time between rows of one AI registry entry that are merged into one change, in milliseconds.
 const TOGETHER_MS: u64 = 2_000;
 
-/// The search ends after so many rows in sequence that are too old. Single ones come from a node with a wrong clock.
+/// The search stops after this many consecutive rows that are too old. Isolated ones come from a node with a wrong
+/// clock.
 const OLDER_MAX: usize = 1_000;
 
 /// Number of rows that an export reads at a time.
 const EXPORTED_AT_ONCE: usize = 1_000;
 
-/// Filter for rows. What is empty matches all rows.
+/// Filter for rows. An empty field matches all rows.
 #[derive(Clone, Debug)]
 pub struct ActivityFilter {
     /// User, action, target and time.
     pub audit: AuditFilter,
-    /// Part of the target, the user, the address, the reason, or the name of an entry of the AI registry.
+    /// Substring of the target, the user, the address, the reason, or the name of an AI registry entry.
     pub part: SearchText,
     /// The namespace.
     pub namespace: Option<NamespaceId>,
-    /// Kinds of which the changed thing must have one.
+    /// Resource kinds to include.
     pub kinds: Vec<StoredKind>,
-    /// Whole name of an entry of the AI registry.
+    /// Exact name of an AI registry entry.
     pub name: Option<String>,
-    /// Id of a release.
+    /// ID of a release.
     pub release: Option<u64>,
-    /// Only changes that were made in an emergency.
+    /// Include only emergency changes.
     pub only_emergencies: bool,
 }
 
@@ -59,12 +61,12 @@ pub struct Change {
     is_emergency: bool,
     /// Name of the MCP server, agent, prompt or skill.
     name: Option<String>,
-    /// Its version that was released or deleted.
+    /// The version that was released or deleted.
     version: Option<String>,
-    /// Number of versions that it has released or deleted.
+    /// Number of versions that the change released or deleted.
     #[serde(skip)]
     versions: usize,
-    /// Whether it has only made a draft.
+    /// Whether the change only created a draft.
     #[serde(skip)]
     is_draft: bool,
 }
@@ -73,7 +75,7 @@ pub struct Change {
 #[derive(Debug, Default, Serialize)]
 pub struct ActivityPage {
     items: Vec<Change>,
-    /// Number to continue below; `None` if there are no more rows.
+    /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
     next: Option<u64>,
 }
 
@@ -84,13 +86,13 @@ struct Sight<'a> {
     configs: Visible,
     services: Visible,
     ai: Visible,
-    /// Whether it may read anything in a namespace.
+    /// Whether the caller may read anything, by namespace.
     namespaces: HashMap<String, bool>,
 }
 
 impl Services {
-    /// The newest changes that match and that the caller may read, below a given number if there is one. A page may be short
-    /// although more follow: `next` is set then. Blocks.
+    /// Returns the newest matching changes that the caller may read, below the given row number if any. A page may be
+    /// short even though more follow; `next` is set in that case. Blocks the thread.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -103,7 +105,7 @@ impl Services {
     ) -> Result<ActivityPage> {
         let mut sight = Sight::of(rights);
         let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
-        // The rows of one change follow each other. It is matched when all of them are read.
+        // The rows of one change are consecutive. The filter is applied once all of them have been read.
         let mut open: Option<Change> = None;
         let read = self.configs.state.audit(below, |number, record| {
             let is_older = wanted.audit.from_ms.is_some_and(|from| record.at_ms < from);
@@ -214,7 +216,7 @@ impl Services {
         }))
     }
 
-    /// The MCP server or agent that a config belongs to, or did until it was deleted.
+    /// The MCP server or agent that a config belongs to, or belonged to before it was deleted.
     fn owner_of(&self, key: &ConfigKey) -> Result<Option<String>> {
         let of = |attributes: &Attributes| owner(key.group(), attributes).map(str::to_owned);
         if let Some(entry) = self.configs.state.get(key) {
@@ -227,7 +229,7 @@ impl Services {
         Ok(newest.items.first().and_then(|row| of(&row.attributes)))
     }
 
-    /// Whether somebody who is no administrator sees a row. `name` is that of its entry in the AI registry.
+    /// Whether a non-administrator may see a row. `name` is the name of the row's AI registry entry.
     fn shows(
         &self,
         sight: &mut Sight<'_>,
@@ -257,7 +259,7 @@ impl Services {
             StoredKind::Proposal => {
                 let stored = Record::proposal_in(target).map(|(id, _)| self.configs.state.proposal(id));
                 match stored.transpose().map_err(unreadable)?.flatten() {
-                    // Its reason may tell of any of its configs.
+                    // The reason of a proposal may mention any of its configs.
                     Some(proposal) => {
                         let is_read = |one: &Resource<'_>| sight.configs.shows(one) || sight.ai.shows(one);
                         proposal.rules.is_none()
@@ -288,13 +290,13 @@ impl Sight<'_> {
 }
 
 impl Change {
-    /// Takes in the row before it, if that belongs to the same change of the same entry.
+    /// Merges the preceding row into this change, if it belongs to the same change of the same entry.
     fn takes_in(&mut self, before: &Change) -> bool {
         let (own, other) = (&self.row, &before.row);
         let is_near = own.at_ms.abs_diff(other.at_ms) <= TOGETHER_MS;
         let is_part = match self.kind {
             StoredKind::McpServer | StoredKind::Agent => is_near && own.release == other.release,
-            // Tools of Nacos make a draft and then publish it, with a request for each.
+            // Nacos tools create a draft and then publish it, in two separate requests.
             _ => is_near && before.is_draft && self.version.is_some(),
         };
         let is_same_entry =
@@ -303,7 +305,7 @@ impl Change {
             return false;
         }
         if before.version.is_some() {
-            // Of several versions, none is named.
+            // If the change covers several versions, none is named.
             self.version = before.version.clone().filter(|_| self.versions == 0);
             self.versions += 1;
             self.row.action.clone_from(&before.row.action);
@@ -320,7 +322,7 @@ impl ActivityFilter {
         let Change { row, name, .. } = change;
         let texts = [&row.target, &row.user, &row.address, &row.reason];
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
-        // The registry makes these services for MCP servers. The row of the server tells it all.
+        // The registry creates these services for MCP servers. The row of the server already describes the change.
         let subject = Subject::of_resource(change.kind, &row.target).and_then(|subject| subject.item);
         let is_made =
             change.kind == StoredKind::Service && subject.is_some_and(|(group, _)| group == mcp::ENDPOINTS);
@@ -335,7 +337,7 @@ impl ActivityFilter {
     }
 }
 
-/// The version of an MCP server or an agent, if this config holds one.
+/// The version of an MCP server or an agent, if this config stores one.
 fn version_in(key: &ConfigKey, name: &str) -> Option<String> {
     let version = match key.group() {
         mcp::SERVERS => mcp::version_in(key.data_id()).map(|(_, version)| version),

@@ -1,4 +1,4 @@
-//! Answers the questions of other nodes ([`super::questions`]), each by the topic that it is about.
+//! Handles peer queries ([`super::questions`]) by dispatching them by topic.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::cluster::ANSWER_BYTES_MAX;
 
 impl Services {
-    /// Answers a question of another node; `None` if this version does not know the question.
+    /// Handles a peer query; `None` if this version does not support the query.
     pub async fn answer_node(self: Arc<Self>, question: Bytes) -> Option<Bytes> {
         let question = serde_json::from_slice(&question).ok()?;
         let answer = match question {

@@ -1,5 +1,4 @@
-//! Backups of a running node. A backup contains the whole replicated state at one point of the log; writes continue in
-//! the meantime.
+//! Online backups. A backup contains the complete replicated state at one log index; writes continue while it is taken.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,7 +17,7 @@ use engine::clock;
 use engine::metrics::{Page, names};
 use engine::settings;
 
-/// Time limit for confirming with a majority that this node is up to date.
+/// Timeout for confirming with a quorum that this node is up to date.
 const CURRENT_WITHIN: Duration = Duration::from_secs(2);
 
 /// Backups of this node.
@@ -27,11 +26,11 @@ pub struct Backups {
     log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    /// Folder, interval and number of backups; `None`: no automatic backups.
+    /// Directory, interval and number of backups to keep; `None` disables automatic backups.
     plan: Option<settings::Backups>,
     /// Token with which a backup can be downloaded.
     token: Option<settings::Secret>,
-    /// Whether backups that nobody asks for by hand contain secrets.
+    /// Whether unattended backups contain secrets.
     with_secrets: bool,
     results: Mutex<BackupResults>,
 }
@@ -40,7 +39,8 @@ pub struct Backups {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupResults {
-    /// Start of the newest backup that was verified by reading it again, ms since 1970; 0: none.
+    /// Start time of the newest backup that was verified by reading it back, as Unix time in milliseconds; 0 if there
+    /// is none.
     pub good_ms: i64,
     /// The backup's size in bytes.
     pub bytes: u64,
@@ -51,7 +51,7 @@ pub struct BackupResults {
 }
 
 impl Backups {
-    /// Creates this part of the services.
+    /// Creates the backup service.
     pub fn new(shared: &Shared, settings: &settings::Storage) -> Backups {
         Backups {
             log: shared.log.clone(),
@@ -64,17 +64,17 @@ impl Backups {
         }
     }
 
-    /// Returns whether automatic backups, and those for scripts, contain hashes of passwords and secrets for tokens.
+    /// Returns whether automatic and scripted backups contain password hashes and token secrets.
     pub fn with_secrets(&self) -> bool {
         self.with_secrets
     }
 
-    /// Id of the node that makes them.
+    /// ID of the node that creates the backups.
     pub fn node_id(&self) -> u64 {
         self.node.id()
     }
 
-    /// Id of the cluster that they belong to.
+    /// ID of the cluster that the backups belong to.
     pub fn cluster_id(&self) -> &str {
         self.node.cluster_id()
     }
@@ -114,7 +114,7 @@ impl Backups {
         self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Folder, interval and number of automatic backups.
+    /// Directory, interval and number of automatic backups.
     pub fn plan(&self) -> Option<&settings::Backups> {
         self.plan.as_ref()
     }
@@ -125,7 +125,7 @@ impl Backups {
         tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && equal(token, given))
     }
 
-    /// True if this node has everything that was acknowledged before the call.
+    /// True if this node has applied every write that was acknowledged before the call.
     pub async fn is_current(&self) -> bool {
         self.log
             .consensus()
@@ -139,7 +139,7 @@ impl Backups {
         self.state.stored_bytes()
     }
 
-    /// Checks what would otherwise break off a backup in the middle.
+    /// Checks for damage that would otherwise abort a backup partway.
     ///
     /// # Errors
     /// A table of this node is damaged.
@@ -152,7 +152,7 @@ impl Backups {
         }
     }
 
-    /// Writes a backup. Blocks for the disk and for `out`.
+    /// Writes a backup. Blocks on disk I/O and on `out`.
     ///
     /// # Errors
     /// `out` fails, or the tables cannot be read.

@@ -1,5 +1,5 @@
-//! Deliberate bugs that spoil a request before it is handled, or an answer before it is sent. Bugs that can only exist
-//! further inside are checked where they have their effect. [`domain::seeded`] describes all of them.
+//! Deliberate bugs that corrupt a request before it is handled, or a response before it is sent. Bugs in deeper layers
+//! are injected where they take effect. [`domain::seeded`] describes all of them.
 //!
 //! Without the feature `seeded-bugs` none of these functions has an effect, and the compiler removes their calls.
 
@@ -16,7 +16,7 @@ use engine::discovery::Discovery;
 /// An address that no instance has (RFC 5737).
 const NOBODY: &str = "192.0.2.0";
 
-/// Changes the namespace id in the name of a config or a service ([`Bug::PublicApart`]).
+/// Changes the namespace ID in the name of a config or a service ([`Bug::PublicApart`]).
 #[inline]
 pub(super) fn namespace(id: &str) -> &str {
     match id {
@@ -25,7 +25,7 @@ pub(super) fn namespace(id: &str) -> &str {
     }
 }
 
-/// Empties the answer to a query for the configs held by clients ([`Bug::ClientsUnasked`]).
+/// Empties the response to a query for the configs held by clients ([`Bug::ClientsUnasked`]).
 #[inline]
 pub(super) fn client_metrics(found: &mut BTreeMap<String, Value>) {
     if has(Bug::ClientsUnasked) {

@@ -1,4 +1,4 @@
-//! Who makes a request.
+//! The identity and context of the client that makes a request.
 
 mod authorization;
 
@@ -12,33 +12,33 @@ use domain::access::{ADMINISTRATOR, Account, Directory};
 use domain::state::{Author, Standing};
 use engine::clock;
 
-/// Maximum length of the reason for an emergency, in bytes. The rest is cut off.
+/// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
 const EMERGENCY_BYTES_MAX: usize = 1_024;
 
-/// The client that makes a request. Every change takes one as an argument, so work that goes on in another task keeps its
-/// author. The default is the server itself, when it acts without a request.
+/// The client that makes a request. Every change takes one as an argument, so work that continues in another task keeps
+/// its author. The default is the server itself, acting without a request.
 #[derive(Clone, Debug, Default)]
 pub struct Caller {
-    /// Who it is.
+    /// The authenticated identity.
     pub who: Identity,
     /// Address of the connection, or the one that a trusted proxy reports; `None` for the server itself.
     pub address: Option<IpAddr>,
     /// Address for histories, as reported by the client or by any proxy.
     pub ip: String,
-    /// The area of the API through which it asks. The area decides whether its permissions are checked.
+    /// The API area of the request, which determines whether permissions are checked.
     pub area: Area,
-    /// Set if refusals of this request must be recorded for `rnacos clients --refused`.
+    /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
     pub asked: Option<Arc<Asked>>,
-    /// How its changes are to be released.
+    /// How the caller's changes are released.
     pub routing: Routing,
-    /// Time for which its request has waited before it could start. It counts against the time limit of its writes.
+    /// Time that the request spent queued. It counts against the timeout of its writes.
     pub waited: Duration,
     /// Set for a request that may write, unless its area never requires a login.
     pub authorization: Option<Authorization>,
 }
 
 impl Caller {
-    /// The server while it copies what a followed registry has. It alone may change read-only copies.
+    /// The server itself while it syncs from a remote registry. Only this caller may change read-only copies.
     pub fn follower() -> Caller {
         Caller {
             who: Identity::Follower,
@@ -95,7 +95,7 @@ pub enum Area {
     Access,
 }
 
-/// What is recorded of a request that is refused.
+/// The details that are recorded for a rejected request.
 #[derive(Debug)]
 pub struct Asked {
     /// Name and version of the SDK, as sent by the client.
@@ -118,13 +118,13 @@ pub enum Identity {
     User(Arc<str>),
     /// A script or tool with an API token, by the name of the token.
     Token(Arc<str>),
-    /// A program with a token of the company's identity provider.
+    /// A program with a token of the identity provider.
     Program(Program),
-    /// Automation that knows the server identity from the settings. It has the rights of an administrator.
+    /// Automation that presents the server identity from the settings. It has administrator permissions.
     Server,
-    /// Someone with write access to the data folder of this node.
+    /// A local user with write access to the data directory of this node.
     Machine,
-    /// The server while it copies what a followed registry has.
+    /// The server itself while it syncs from a remote registry.
     Follower,
 }
 
@@ -161,20 +161,20 @@ impl Identity {
     }
 }
 
-/// A program that has shown a token of the provider.
+/// A program that has presented a token of the identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
     /// `client NAME`, or `person NAME via CLIENT` for the token of a person. No user can have such a name.
     pub(super) name: Arc<str>,
-    /// Provider and account id of the person; `None` for the client's own token.
+    /// Provider and account ID of the person; `None` for the client's own token.
     pub(super) account: Option<Arc<Account>>,
     pub(super) roles: Arc<[Arc<str>]>,
-    /// When the token ends, seconds since 1970.
+    /// Expiry of the token, as Unix time in seconds.
     pub(super) ends_s: u64,
 }
 
 impl Program {
-    /// Whether it acts for a person whose user an administrator has locked.
+    /// Whether the program acts on behalf of a locked user.
     pub(super) fn is_locked(&self, directory: &Directory) -> bool {
         let account = self.account.as_deref();
         let user = account.and_then(|account| directory.user_of_account(&account.source, &account.id));

@@ -1,5 +1,6 @@
-//! Clients of this node: which are connected over gRPC, and which cause the most work. Operators see, move and limit them.
-//! The adapter provides the connected ones through [`Connected`], so that other adapters can list them as well.
+//! Clients of this node: which are connected over gRPC, and which cause the most load. Operators can list, move and
+//! rate-limit them. The adapter exposes the connections through [`Connected`], so that other adapters can list them as
+//! well.
 
 pub mod admission;
 pub mod busiest;
@@ -37,14 +38,14 @@ use engine::shutdown::Shutdown;
 
 /// Maximum number of clients that a node lists.
 pub(super) const LISTED_MAX: usize = 1_000;
-/// Maximum number of clients that another node names for a list of processes, so that its answer is not too long.
+/// Maximum number of clients that a peer returns for a process list, to bound the size of its response.
 const JOINED_MAX: usize = 10_000;
 
 /// A connected client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectedClient {
-    /// Id of the connection: `<epochMillis>_<remoteIp>_<remotePort>`.
+    /// Connection ID: `<epochMillis>_<remoteIp>_<remotePort>`.
     pub id: String,
     /// The address that the client reports.
     pub client_ip: String,
@@ -54,18 +55,18 @@ pub struct ConnectedClient {
     pub version: String,
     /// Name of the application; may be empty.
     pub app_name: String,
-    /// The namespace as the client spells it.
+    /// The namespace exactly as the client sent it.
     pub namespace: String,
     /// Labels sent by the client.
     pub labels: Vec<(String, String)>,
-    /// Time of connecting, ms since 1970.
+    /// Connection time, as Unix time in milliseconds.
     pub registered_ms: i64,
-    /// Time of the last message, ms since 1970.
+    /// Time of the last message, as Unix time in milliseconds.
     pub heard_ms: i64,
 }
 
 impl ConnectedClient {
-    /// Whether address, application, version or id contains a text. Case does not matter.
+    /// Whether the address, application, version or ID contains `part`, ignoring case.
     fn holds(&self, part: &str) -> bool {
         let texts = [&self.client_ip, &self.app_name, &self.version, &self.id];
         let part = part.to_lowercase();
@@ -73,10 +74,10 @@ impl ConnectedClient {
     }
 }
 
-/// Another node that clients are sent to: its address and HTTP port.
+/// A node to which clients are redirected: its address and HTTP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// The address. Clients only go there if it is in their own list of servers.
+    /// The address. Clients only follow the redirect if it is in their own server list.
     pub ip: String,
     /// The main port.
     pub port: u16,
@@ -100,51 +101,51 @@ pub trait Connected: Debug + Send + Sync {
     /// Number of connected clients.
     fn count(&self) -> usize;
 
-    /// Asks the clients with an address for their metrics and returns them by name. Clients that do not answer in time
-    /// are left out.
+    /// Queries the clients at an address for their metrics and returns them by name. Clients that do not respond in
+    /// time are omitted.
     fn metrics<'a>(&'a self, asked: &'a Metered) -> BoxFuture<'a, BTreeMap<String, Value>>;
 
     /// All connected clients.
     fn list(&self) -> Vec<ConnectedClient>;
 
-    /// Those for which `is_wanted` returns true. It gets the id of the connection and the address that the client
+    /// The clients for which `is_wanted` returns true. It receives the connection ID and the address that the client
     /// reports.
     fn some(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
 
-    /// Asks a client to connect to another node. False if there is no client with this id.
+    /// Asks a client to connect to another node. Returns false if there is no client with this ID.
     fn move_one(&self, id: &str, to: Option<&Destination>) -> bool;
 
     /// Asks all clients beyond the first `keep` to connect to another node, a few at a time. Returns their number.
     fn move_all_but(&self, keep: usize, to: Option<&Destination>) -> usize;
 }
 
-/// The clients of this node, and questions about those of others.
+/// The clients of this node, and queries for the clients of its peers.
 #[derive(Debug)]
 pub struct Clients {
     node: Arc<ThisNode>,
     others: OtherNodes,
     log: ReplicatedLog,
     metrics: Arc<Metrics>,
-    /// Runs work for clients that must not end with their connection.
+    /// Runs client work that must outlive the connection.
     pub tasks: Shutdown,
     /// Set by the adapter that holds the connections.
     connected: OnceLock<Arc<dyn Connected>>,
     /// Counts the requests of each client.
     pub busiest: Arc<Busiest>,
-    /// Delays the requests of some clients.
+    /// Admission control, which throttles the requests of some clients.
     pub admission: Arc<Admission>,
-    /// What operators have set for that.
+    /// The rate limits that operators have set.
     pub limits: Limits,
     /// Bounds searches, exports and downloads.
     pub expensive: Arc<Expensive>,
-    /// Connections that have ended lately.
+    /// Recently closed connections.
     pub departures: Departures,
-    /// Large configs that clients are reading, encoded once for all.
+    /// Large configs that clients are reading, encoded once and shared.
     pub large_texts: LargeTexts,
 }
 
 impl Clients {
-    /// No clients yet.
+    /// Creates the service with no clients.
     pub fn new(shared: &Shared) -> Clients {
         let (busiest, counts) = (Arc::new(Busiest::new(shared.node.started)), Arc::default());
         let admission = Arc::new(Admission::new(Arc::clone(&busiest), Arc::clone(&counts)));
@@ -178,14 +179,14 @@ impl Clients {
             .map_or_else(Vec::new, |clients| clients.list())
     }
 
-    /// The clients of this node for which `is_wanted` returns true. It gets the id of the connection and the address that
+    /// The clients of this node for which `is_wanted` returns true. It receives the connection ID and the address that
     /// the client reports.
     pub(super) fn some(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
         let connected = self.connected.get();
         connected.map_or_else(Vec::new, |clients| clients.some(is_wanted))
     }
 
-    /// The first clients of this node whose address, application, version or id contains a text, by address.
+    /// Up to `most` clients of this node whose address, application, version or ID contains `part`, sorted by address.
     pub(super) fn with(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
         let mut found = self.list();
         found.retain(|client| client.holds(part));
@@ -194,15 +195,15 @@ impl Clients {
         found
     }
 
-    /// Clients of all nodes whose address, application, version or id contains a text, each with the id of its node. At
-    /// most 1,000 of each node. Also returns the nodes that did not answer.
+    /// Clients of all nodes whose address, application, version or ID contains `part`, each with its node ID. At most
+    /// 1,000 per node. Also returns the nodes that did not respond.
     pub async fn everywhere(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
         self.with_others(self.with(part, LISTED_MAX), part, LISTED_MAX)
             .await
     }
 
-    /// Processes of all nodes, sorted by address, of which a connection has a text as above. Also returns the nodes that
-    /// did not answer.
+    /// Client processes on all nodes with a connection that matches `part`, sorted by address. Also returns the nodes
+    /// that did not respond.
     pub async fn processes(&self, part: &str) -> (Vec<Process>, Vec<u64>) {
         let (clients, silent) = self.with_others(self.list(), "", JOINED_MAX).await;
         let mut found = processes::listed(clients);
@@ -248,7 +249,7 @@ impl Clients {
         found
     }
 
-    /// Metrics reported by the clients with an address on all nodes. False if a node did not answer.
+    /// Metrics reported by the clients at an address, on all nodes. The flag is false if a node did not respond.
     pub async fn metrics(&self, asked: Metered) -> (BTreeMap<String, Value>, bool) {
         let question = Question::ClientMetrics(asked.clone());
         let (here, others) = tokio::join!(
@@ -265,7 +266,7 @@ impl Clients {
     /// Asks a client to connect to another node.
     ///
     /// # Errors
-    /// There is no client with this id, or `to` is not an address.
+    /// There is no client with this ID, or `to` is not an address.
     pub fn move_one(&self, id: &str, to: Option<&str>) -> Result<()> {
         let to = destination(to)?;
         let clients = self.connected.get();
@@ -286,7 +287,7 @@ impl Clients {
     }
 }
 
-/// True for an `ip:port` that clients can be sent to.
+/// True for an `ip:port` that clients can be redirected to.
 pub(super) fn is_address(text: &str) -> bool {
     Destination::parse(text).is_some()
 }

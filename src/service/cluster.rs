@@ -35,26 +35,26 @@ pub struct Cluster {
     pub(super) log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    /// For questions to the other members.
+    /// Sends queries to the other members.
     pub others: OtherNodes,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
-    /// Whether data of the log may be shown.
+    /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// What operators must do by a date.
+    /// Notices about deadlines that require operator action.
     pub notices: Notices,
     /// Comparison of this node's state with that of other members.
     agreement: Agreement,
     /// Load of this node over time.
     pub(super) trends: Trends,
-    /// When other members were silent.
+    /// Periods during which other members were unreachable.
     silences: Silences,
     /// Addresses of the members for clients.
     server_list: ServerList,
 }
 
 impl Cluster {
-    /// Creates this part of the services.
+    /// Creates the cluster service.
     pub fn new(shared: &Shared, clients: Arc<Clients>, notices: Notices, server_list: ServerList) -> Cluster {
         Cluster {
             log: shared.log.clone(),

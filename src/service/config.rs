@@ -51,14 +51,14 @@ const SHORT_TEXT_MAX: usize = 1_024;
 /// Maximum length of the message of a change, in characters.
 const MESSAGE_MAX: usize = 1_024;
 
-/// The version of a config that a reader gets.
+/// The version of a config that is served to a client.
 #[derive(Clone, Debug)]
 pub enum Reading {
-    /// The normal version.
+    /// The stable version.
     Formal(Arc<Entry>),
-    /// A variant that matches the client's address, tag or labels.
+    /// A gray version that matches the client's address, tag or labels.
     Matched(Arc<Gray>),
-    /// The variant for the tag in the request.
+    /// The gray version for the tag in the request.
     Tag(Arc<Gray>, String),
 }
 
@@ -93,9 +93,9 @@ impl Reading {
 pub struct Configs {
     /// Earlier versions.
     pub history: Histories,
-    /// Who listens, for operators.
+    /// Listener queries for operators.
     pub listeners: Listeners,
-    /// The one way for every change.
+    /// Commits every change.
     pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
     pub quotas: Quotas,
@@ -106,7 +106,7 @@ pub struct Configs {
     pub(super) push: Arc<ConfigPush>,
     freshness: Freshness,
     metrics: Arc<Metrics>,
-    /// Ends waiting requests when the server stops.
+    /// Ends waiting requests at shutdown.
     stopping: Shutdown,
     pub(super) settings: settings::Config,
 }
@@ -144,18 +144,18 @@ impl Configs {
     /// See [`ReplicatedLog::catch_up`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the underlying call.
     pub async fn catch_up(&self) -> Result<()> {
         self.log.catch_up().await
     }
 
-    /// True if reads are linearizable unless the request says otherwise.
+    /// True if reads are linearizable by default.
     pub fn reads_are_linearizable(&self) -> bool {
         self.settings.default_consistency == settings::Consistency::Linearizable
     }
 
     /// Validates a publish request and creates the command. All values that depend on the time, on randomness or on the
-    /// caller are determined here and stored in the command, so that every node applies the same.
+    /// caller are determined here and stored in the command, so that applying it is deterministic.
     ///
     /// # Errors
     /// The request is invalid; nothing was done.
@@ -187,7 +187,7 @@ impl Configs {
             is_copy: _,
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
-        // Nodes of earlier versions do not tell an empty text from a missing one.
+        // Nodes that run earlier versions do not distinguish an empty string from a missing one.
         let keeps_empty = self.state.feature_level() >= LEVEL_3;
         let given = |text: Option<&str>| {
             let text = text.filter(|text| keeps_empty || !text.is_empty());
@@ -230,7 +230,7 @@ impl Configs {
         }
     }
 
-    /// Checks a publish request, and returns the config that it names.
+    /// Validates a publish request, and returns the key of its config.
     fn checked(&self, new: &NewConfig<'_>) -> Result<ConfigKey> {
         let name = new.name;
         name.check_characters()?;
@@ -255,8 +255,8 @@ impl Configs {
         Ok(key)
     }
 
-    /// Creates a command that changes only the description or the tags of a config. It fails if the config is changed
-    /// by someone else in the meantime.
+    /// Creates a command that changes only the description or the tags of a config. The command fails if the config is
+    /// modified concurrently.
     ///
     /// # Errors
     /// As [`Configs::prepare`].
@@ -279,14 +279,15 @@ impl Configs {
         self.prepare(new, caller)
     }
 
-    /// Checks names that nothing new may have. What has them already can be changed.
+    /// Rejects names that are not allowed for new configs and gray versions. Existing ones with such names can still be
+    /// changed.
     fn check_names(&self, key: &ConfigKey, gray: Option<NewGray<'_>>) -> Result<()> {
         if let Err(refusal) = new_names::check(key)
             && self.state.get(key).is_none()
         {
             return Err(invalid(refusal));
         }
-        // Consoles make the names of variants of the kind `label` from their rules, which may contain blanks.
+        // Consoles derive the names of `label` gray versions from their rules, which may contain spaces.
         let may_have_blanks = |gray: &NewGray<'_>| gray.kind == "label" && !new_names::is_folder(gray.name);
         let gray = gray.filter(|gray| !may_have_blanks(gray));
         let checked = gray.map_or(Ok(()), |gray| new_names::check_gray(gray.name));
@@ -296,10 +297,11 @@ impl Configs {
         }
     }
 
-    /// Checks the addresses in the rule of a variant that somebody has typed.
+    /// Validates the addresses in a gray rule that a user has entered.
     ///
     /// # Errors
-    /// No client can have one of them. A variant that has this rule already can be changed.
+    /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
+    /// changed.
     pub fn check_addresses(&self, key: &ConfigKey, gray: NewGray<'_>) -> Result<()> {
         let Variant::Gray { name, rule } = gray.variant() else {
             return Ok(());
@@ -316,7 +318,7 @@ impl Configs {
         }
     }
 
-    /// Variants by label are refused until all nodes know them.
+    /// Rejects label-based gray versions until all nodes support them.
     fn check_level(&self, gray: Option<NewGray<'_>>) -> Result<()> {
         let needed = match gray.map(|gray| RuleKind::from_name(gray.kind)) {
             Some(RuleKind::Label) => ACCESS_LEVEL,
@@ -332,7 +334,7 @@ impl Configs {
         Ok(())
     }
 
-    /// Publishes a config. The result is a warning if its text has a syntax error.
+    /// Publishes a config. Returns a warning if its content has a syntax error.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
@@ -345,7 +347,7 @@ impl Configs {
             .pop())
     }
 
-    /// The version of a config that a client sees. With `tag`, only the variant for that tag.
+    /// The version of a config that a client sees. With `tag`, only the gray version for that tag.
     pub fn read(&self, key: &ConfigKey, tag: Option<&str>, client: &Client<'_>) -> Option<Reading> {
         match tag.filter(|tag| !tag.trim().is_empty()) {
             Some(tag) => {
@@ -360,7 +362,7 @@ impl Configs {
         }
     }
 
-    /// Removes a config or one of its variants. It is not an error if there is none.
+    /// Removes a config or one of its gray versions. Succeeds if it does not exist.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
@@ -370,7 +372,7 @@ impl Configs {
         self.releases.make(caller, removal.into()).await.map(drop)
     }
 
-    /// The removal of a config or one of its variants, for a release.
+    /// Builds the release step that removes a config or one of its gray versions.
     pub fn removal(&self, key: ConfigKey, variant: &Variant, caller: &Caller) -> Removal {
         Removal {
             key,
@@ -379,16 +381,16 @@ impl Configs {
         }
     }
 
-    /// Keys of the configs with these ids.
+    /// Keys of the configs with these IDs.
     pub fn named_by(&self, ids: &[ConfigId]) -> Vec<ConfigKey> {
         let entries = ids.iter().filter_map(|id| self.state.by_id(*id));
         entries.map(|entry| entry.key.clone()).collect()
     }
 
-    /// Removes configs by id. Unknown ids are not an error.
+    /// Removes configs by ID. Unknown IDs are ignored.
     ///
     /// # Errors
-    /// There are too many ids; otherwise as [`Configs::remove`].
+    /// There are too many IDs; otherwise as [`Configs::remove`].
     pub async fn remove_by_ids(&self, ids: &[ConfigId], caller: &Caller) -> Result<()> {
         if ids.len() > REMOVE_BATCH_MAX {
             return Err(Error::Invalid(format!(
@@ -408,24 +410,24 @@ impl Configs {
             .map(drop)
     }
 
-    /// All variants of a config, in the order in which they are matched.
+    /// All gray versions of a config, in the order in which they are matched.
     pub fn variants(&self, key: &ConfigKey) -> GrayVersions {
         self.state.grays(key)
     }
 
-    /// The beta variant of a config.
+    /// The beta version of a config.
     pub fn beta(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
         self.state.gray(key, Variant::beta("").gray_name())
     }
 
-    /// A page of the configs that match a query and that the client may see, sorted by id. This may visit every config
+    /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan every config
     /// of a namespace, so it must be called where blocking is allowed.
     pub fn search(&self, query: &Query, page: PageRequest, visible: &Visible) -> Page<Arc<Entry>> {
         self.state.search(query, visible, page)
     }
 
-    /// Calls `found` for each config that matches a query and that the client may see, sorted by id, until it returns an
-    /// error. As [`Configs::search`], this may visit every config of a namespace.
+    /// Calls `found` for each config that matches a query and that the client may see, in ID order, until it returns an
+    /// error. Like [`Configs::search`], this may scan every config of a namespace.
     ///
     /// # Errors
     /// The first error of `found`.
@@ -438,7 +440,7 @@ impl Configs {
         self.state.try_for_each(query, visible, found)
     }
 
-    /// All details of the normal version of a config. Reads the tables, so it must be called where blocking is allowed.
+    /// All details of the stable version of a config. Reads the tables, so it must be called where blocking is allowed.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -466,9 +468,9 @@ fn short(name: &'static str, text: Option<&str>, max: usize) -> Result<()> {
     }
 }
 
-/// The condition for a publish with `casMd5`. A text that is not an MD5 means that the config must not exist: Dubbo
-/// sends `0` for that purpose. The condition is expressed as an MD5 that no known content has and checked when the
-/// command is applied. Of two such publishes, therefore, only one succeeds.
+/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not exist; Dubbo
+/// sends `0` for that purpose. The condition is expressed as an MD5 that no known content has, and is checked when the
+/// command is applied, so only one of two such publishes succeeds.
 fn expectation(cas_md5: &str) -> Expectation {
     Expectation::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
 }

@@ -1,4 +1,4 @@
-//! Services for programs without an SDK: decides whether this node may tell what a name in DNS means.
+//! DNS service discovery for programs without an SDK. Decides whether this node may answer a query for a name.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ use engine::settings;
 use engine::shutdown::Shutdown;
 use engine::zone::Lookup;
 
-/// Maximum number of services that are named as differing from another one only in case.
+/// Maximum number of services that are listed as differing from another one only in case.
 const RIVALS_MAX: usize = 10;
 
-/// The names of services in DNS. It exists only on a node with a DNS port.
+/// Resolves DNS names to services. Exists only on a node with a DNS port.
 #[derive(Debug)]
 pub struct Dns {
     /// Address, suffix and TTL.
@@ -33,21 +33,21 @@ pub struct Dns {
     stopping: Shutdown,
 }
 
-/// How a service is reached by DNS.
+/// The DNS names of a service.
 #[derive(Debug)]
 pub struct Reach {
-    /// Its shortest name with the suffix, or why it has none.
+    /// The shortest name including the suffix, or the reason why there is none.
     pub name: Result<String, Unreachable>,
-    /// Its name with group and namespace. A valid host name if it has one.
+    /// The fully qualified name with group and namespace, if any. Always a valid host name.
     pub full_name: Option<String>,
-    /// The service that its shortest form means instead.
+    /// The service that the shortest name resolves to instead.
     pub shadowed_by: Option<ServiceKey>,
-    /// Some of the services that differ from it only in case.
+    /// Some of the services whose names differ from this one only in case.
     pub rivals: Vec<ServiceKey>,
 }
 
 impl Dns {
-    /// Gives names to the services that the registry holds.
+    /// Creates the resolver for the services in the registry.
     pub fn new(
         shared: &Shared,
         settings: settings::Dns,
@@ -69,21 +69,22 @@ impl Dns {
         dns
     }
 
-    /// True while no namespace is served. DNS has no logins, so it must not show by default what a login protects.
+    /// True while no namespace is served. DNS has no authentication, so by default it must not expose data that
+    /// requires a login.
     pub fn is_closed(&self) -> bool {
         self.settings.namespaces.is_none() && self.access.guards(Area::Applications)
     }
 
-    /// What a name means. It is in lower case, and without the suffix.
+    /// Resolves a name, which must be in lower case and without the suffix.
     pub fn look_up(&self, name: &str) -> Lookup {
         if self.is_closed() {
             return Lookup::Closed;
         }
-        // Asked before and after: the registry may become complete in between, or begin anew.
+        // Checked before and after: the registry may become complete in between, or be reset.
         let was_complete = self.is_complete();
         let entry = self.with_names(|registry| registry.dns_entry(name));
         let is_certain = (was_complete && self.is_complete()) || self.is_certain_early(&entry);
-        // A node that stops closes the connections of its clients, and loses their instances.
+        // A node that is shutting down closes its client connections, and loses their instances.
         if self.stopping.has_begun() || (!is_certain && !self.readiness.has_caught_up()) {
             return Lookup::Absent;
         }
@@ -94,12 +95,12 @@ impl Dns {
         }
     }
 
-    /// True if this node knows all services. Only then may it say that a name does not exist.
+    /// True if this node knows all services. Only then may it report that a name does not exist.
     fn is_complete(&self) -> bool {
         self.readiness.is_current() && self.registry.discovery.readiness() == discovery::Readiness::Ready
     }
 
-    /// Whether a node that starts may tell this already. It answers for the same services as over gRPC.
+    /// Whether a starting node may already serve this entry. It serves the same services as over gRPC.
     fn is_certain_early(&self, entry: &DnsEntry) -> bool {
         match entry {
             _ if self.readiness.is_loading() => false,
@@ -111,7 +112,7 @@ impl Dns {
         }
     }
 
-    /// How a service is reached.
+    /// Returns the DNS names of a service.
     pub fn reach(&self, service: &ServiceKey) -> Reach {
         if self.is_closed() {
             return Reach {
@@ -144,7 +145,7 @@ impl Dns {
         NAME_MAX - 1 - self.settings.suffix.len()
     }
 
-    /// Where this node answers, and for what. For operators.
+    /// Describes the DNS address of this node and what it serves, for operators.
     pub fn summary(&self) -> String {
         let settings::Dns { address, suffix, .. } = &self.settings;
         let served = match self.is_closed() {
@@ -156,7 +157,7 @@ impl Dns {
         format!("*.{suffix} at {address}, for {served}")
     }
 
-    /// The registry has no names at first, and none after it has begun anew.
+    /// Builds the name index if needed: the registry has none at startup or after a reset.
     fn with_names<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
         self.registry.discovery.update(|registry, _| {
             registry.keep_dns_names(&self.namespaces);

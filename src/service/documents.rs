@@ -1,7 +1,7 @@
 //! Reads and writes [documents](domain::kinds::document): webhooks, syntax rules and quotas.
 //!
-//! From feature level 4 on, a write succeeds only if the document is still the one that was read. Below it, the last write
-//! wins.
+//! From feature level 4, a write is a compare-and-swap against the document that was read. Below that level, the last
+//! write wins.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use domain::kinds::document::{Document, Seen};
 use domain::state::{Command, LEVEL_4, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};
 
-/// Maximum number of attempts of one change. An attempt fails only if that of another writer has succeeded.
+/// Maximum number of attempts for one change. An attempt fails only if another writer has succeeded.
 pub(super) const ATTEMPTS_MAX: usize = 100;
 
 /// The documents of the cluster.
@@ -30,7 +30,7 @@ impl Documents {
         }
     }
 
-    /// A document as this node has it.
+    /// The current document on this node.
     pub(super) fn seen<T: Document>(&self, key: &T::Key) -> Seen {
         self.state.documents().get::<T>(key)
     }
@@ -40,8 +40,8 @@ impl Documents {
         value(&self.seen::<T>(key))
     }
 
-    /// Replaces a document by what `change` makes of it, or removes it for `None`. If somebody else writes it meanwhile,
-    /// `change` is called again.
+    /// Replaces a document with the result of `change`, or removes it for `None`. `change` is called again if there is
+    /// a concurrent write.
     pub(super) async fn update<T: Document>(
         &self,
         caller: &Caller,
@@ -58,8 +58,8 @@ impl Documents {
         Err(contended())
     }
 
-    /// Replaces or removes a document. False if it is no longer the one that was seen; nothing was changed then, and this
-    /// node has the newer one.
+    /// Replaces or removes a document. Returns false if it has changed since it was read; in that case nothing was
+    /// written, and this node has the newer version.
     pub(super) async fn replace<T: Document>(
         &self,
         caller: &Caller,

@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// Logs when a repeated step begins to fail and when it works again. The attempts in between are not logged.
+/// Logs when a repeated step starts failing and when it recovers. The attempts in between are not logged.
 #[derive(Debug)]
 pub struct FailureLog {
-    /// What the step does, such as `reading the proposals`.
+    /// Description of the step, such as `reading the proposals`.
     step: &'static str,
     is_failing: AtomicBool,
 }
@@ -30,7 +30,7 @@ impl FailureLog {
         attempt.ok()
     }
 
-    /// Makes an attempt on a thread that may block, and checks it.
+    /// Runs an attempt on the blocking thread pool, and checks its result.
     pub async fn check_blocking<T, E>(
         &self,
         attempt: impl FnOnce() -> Result<T, E> + Send + 'static,

@@ -1,19 +1,20 @@
-//! Follows another registry. There are two uses:
+//! Syncs with a remote registry. There are two use cases:
 //!
-//! * Applications move here from a running Nacos or r-nacos, one by one. Configs, services and instances of both sides are
-//!   kept equal.
-//! * The other registry is another site: a cluster of ours, of which this one has read-only copies (`site`).
+//! * Live migration: applications move from a running Nacos or r-nacos to this cluster, one by one. Configs, services
+//!   and instances are synced in both directions.
+//! * Replication from another site: the remote registry is an rnacos cluster, of which this one keeps read-only copies
+//!   (`site`).
 //!
-//! The replicated state holds the task and what is remembered. `domain::follow` makes all decisions. The leader carries them
-//! out ([`run`]), in these loops:
+//! The replicated state contains the sync task and its sync state. `domain::follow` makes all decisions. The leader
+//! executes them ([`run`]) in these loops:
 //!
-//! | loop | does |
+//! | loop | purpose |
 //! |---|---|
-//! | `keeping`, once for `configs` and once for `instances` | reads what has changed, compares, and copies |
-//! | `watch`, for each of these | keeps the connections for notifications |
-//! | `alive` | sends beats for the copies there |
-//! | `check` | compares what applications get on both sides |
-//! | `seldom` | looks at variants, prompts, skills, and namespaces that nobody has created |
+//! | `keeping`, once for `configs` and once for `instances` | reads changes, compares, and copies |
+//! | `watch`, for each of these | maintains the connections for notifications |
+//! | `alive` | sends heartbeats for the remote copies |
+//! | `check` | compares what applications receive on both sides |
+//! | `seldom` | syncs gray versions, prompts, skills, and implicit namespaces |
 //! | `progress` | stores the report |
 
 mod alive;
@@ -74,49 +75,50 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
-/// The task, and how far it is.
+/// The sync task and its progress.
 #[derive(Debug)]
 pub struct Follow {
     log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    /// Wakes the follower.
+    /// Wakes the sync loops.
     changes: Arc<Changes>,
-    /// The newest task and report that this node has read, for metrics.
+    /// The latest task and report that this node has read, for metrics.
     seen: Mutex<Option<(Task, Report)>>,
-    /// Errors of the follower when it reads the task, and what it remembers.
+    /// Logs failures to read the task and its sync state.
     task_failures: FailureLog,
     memory_failures: FailureLog,
 }
 
-/// The task as operators see it.
+/// Status of the sync task, for operators.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
-    /// Address of the other registry.
+    /// Address of the remote registry.
     pub url: Box<str>,
-    /// User there.
+    /// User name at the remote registry.
     pub user: Box<str>,
     /// `running`, `paused` or `ending`.
     pub phase: &'static str,
     /// The side that wins if both have changed a config: `theirs` or `ours`.
     pub decides: &'static str,
-    /// Only these namespaces; empty: all.
+    /// The namespaces to sync; empty for all.
     pub namespaces: Vec<String>,
-    /// Whether the other registry is another site, whose configs and persistent instances cannot be changed here.
+    /// Whether the remote registry is another site, whose configs and persistent instances are read-only locally.
     pub is_read_only: bool,
-    /// Whether configs that the other registry can decrypt are stored as plain text.
+    /// Whether configs that the remote registry can decrypt are stored as plain text.
     pub decrypts: bool,
-    /// Whether it has paused because the other site is another cluster now, probably one from a backup.
+    /// Whether the sync has paused because the cluster ID of the other site has changed, probably after a restore from
+    /// a backup.
     pub is_restored: bool,
-    /// Time since both sides were compared completely, ms; `None`: not yet.
+    /// Time since the last full comparison of both sides, in milliseconds; `None` before the first one.
     pub lag_ms: Option<i64>,
-    /// Whether the other registry has not answered for so long that copies of its instances may be outdated.
+    /// Whether the remote registry has been unresponsive for so long that copies of its instances may be stale.
     pub is_stale: bool,
-    /// How far the follower is.
+    /// Progress of the sync.
     #[serde(flatten)]
     pub report: Report,
-    /// Configs for which one side has won. The content of the other one is in the history.
+    /// Config conflicts that were resolved in favour of one side. The overwritten content is in the history.
     pub lost: Vec<LostContent>,
     /// Persistent instances that both sides have changed, each with its service.
     pub instance_conflicts: Vec<String>,
@@ -124,7 +126,7 @@ pub struct Status {
     pub has_base: bool,
 }
 
-/// A content that has lost against that of the other side.
+/// Content that was overwritten by the other side in a conflict.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LostContent {
@@ -132,14 +134,14 @@ pub struct LostContent {
     pub namespace_id: String,
     /// Group of the config.
     pub group_name: String,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: String,
     /// MD5 of the content.
     pub md5: String,
 }
 
 impl Follow {
-    /// Creates this part of the services.
+    /// Creates the sync service.
     pub fn new(shared: &Shared, changes: Arc<Changes>) -> Follow {
         Follow {
             log: shared.log.clone(),
@@ -152,7 +154,7 @@ impl Follow {
         }
     }
 
-    /// Pauses or resumes the follower, or lets it end. Whoever resumes it accepts another site that was restored.
+    /// Pauses, resumes or ends the sync. Resuming accepts a remote site that was restored from a backup.
     ///
     /// # Errors
     /// There is no task; otherwise as for any write.
@@ -164,7 +166,7 @@ impl Follow {
         self.edit(Edit::Turn(phase), caller).await
     }
 
-    /// Confirms the removals that wait for an operator.
+    /// Confirms the removals that are awaiting operator confirmation.
     ///
     /// # Errors
     /// As [`Follow::turn`].
@@ -172,7 +174,7 @@ impl Follow {
         self.edit(Edit::Confirm, caller).await
     }
 
-    /// Takes the contents that have lost off the list. They stay in the history.
+    /// Clears the list of overwritten contents. They remain in the history.
     ///
     /// # Errors
     /// As [`Follow::turn`].
@@ -184,8 +186,8 @@ impl Follow {
         self.note(notes).await
     }
 
-    /// The task and how far it is; `None` if nothing is followed. Reads the tables, so it must be called where blocking is
-    /// allowed.
+    /// The task and its progress; `None` if there is no sync task. Reads the tables, so it must be called where
+    /// blocking is allowed.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -264,7 +266,7 @@ impl Follow {
         }
     }
 
-    /// Remembers or forgets any number of things.
+    /// Stores or deletes any number of sync notes.
     async fn note(&self, notes: Vec<(Followed, Option<Note>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
             self.edit(Edit::Note(part.to_vec()), &Caller::follower()).await?;
@@ -282,7 +284,7 @@ impl Follow {
         // Without a running task there is no value, so that no alert is raised.
         let lag_s = match &seen {
             Some((task, report)) if task.phase == Phase::Running => {
-                // Until the first comparison it is the time since the beginning.
+                // Before the first comparison, the lag is the time since the task started.
                 let lag_ms = report.lag_ms(now_ms).unwrap_or(now_ms - report.since_ms);
                 lag_ms as f64 / 1_000.0
             }

@@ -1,13 +1,14 @@
-//! Makes sure that the state of this node is at least as new as what a client has seen on another one.
+//! Ensures that the state of this node is at least as recent as what a client has seen on another node.
 //!
-//! A client reports the MD5 of the content that it has of a config. If this node has other content, either of the two
-//! may be newer. The node therefore does a ReadIndex (Raft thesis §6.4) that begins after the client's request, and
-//! applies the log up to the returned index. It then has everything that any node could have shown before the request.
+//! A client reports the MD5 of its copy of a config. If this node has different content, either of the two may be
+//! newer. The node therefore performs a ReadIndex (Raft thesis §6.4) that begins after the client's request, and
+//! applies the log up to the returned index. It then has everything that any node could have served before the request.
 //! If the MD5s still differ, the client's content is the older one.
 //!
-//! One change makes thousands of clients ask at the same time, so they share ReadIndex rounds. One caller runs a round
-//! for all that arrived before it began. Its end wakes all waiting callers at once, and one of those that arrived too
-//! late for it runs the next round. A mutex would wake them one after another, which takes long on a busy machine.
+//! One change causes thousands of concurrent client requests, so they share ReadIndex rounds. One caller runs a round
+//! for all that arrived before it began. When the round ends, all waiting callers are woken together, and one of those
+//! that arrived too late for it runs the next round. A mutex would wake them one by one, which is slow on a busy
+//! machine.
 
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
@@ -18,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use engine::clock;
 use engine::consensus::ReadError;
 
-/// Time limit for a round on a busy machine. It applies even if the caller that runs the round has less time left.
+/// Timeout for a round on a busy machine. It applies even if the caller that runs the round has less time left.
 const ROUND_WITHIN: Duration = Duration::from_millis(2_500);
 
 /// Shared ReadIndex rounds, of which one runs at a time.
@@ -31,7 +32,7 @@ pub(crate) struct Freshness {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Rounds {
-    /// The last round whose index is applied here.
+    /// The last round whose index has been applied on this node.
     done: u64,
     is_running: bool,
     /// Error of the last round; `None` if it succeeded.
@@ -39,14 +40,14 @@ struct Rounds {
 }
 
 impl Rounds {
-    /// True if the leader answers. Waiting callers will then be served soon, however busy this machine is.
+    /// True if the leader is responding. Waiting callers will then be served soon, however busy this machine is.
     fn succeed(&self) -> bool {
         self.done > 0 && self.failed.is_none()
     }
 }
 
-/// A point in time. After [`Freshness::since`] has returned, everything that any node could show before it is visible
-/// here.
+/// A point in time. After [`Freshness::since`] has returned, everything that any node could serve before this point is
+/// visible on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     /// The first round that certainly begins after this point.
@@ -54,18 +55,18 @@ pub struct Moment {
 }
 
 impl Freshness {
-    /// The present point in time. It must be taken before anything else is done for a request.
+    /// The current point in time. It must be taken before anything else is done for a request.
     pub(crate) fn now(&self) -> Moment {
         Moment {
             round: self.begun.load(SeqCst) + 1,
         }
     }
 
-    /// Waits until the index of a round that began after `moment` is applied here. `round` performs a ReadIndex with
-    /// the given deadline. The first caller runs it on behalf of all others.
+    /// Waits until the index of a round that began after `moment` has been applied on this node. `round` performs a
+    /// ReadIndex with the given deadline. The first caller runs it on behalf of all others.
     ///
-    /// `deadline` limits the wait for a leader that does not answer. As long as rounds succeed, no caller fails only
-    /// because others were served first.
+    /// `deadline` limits the wait for an unresponsive leader. As long as rounds succeed, no caller fails only because
+    /// others were served first.
     ///
     /// # Errors
     /// The error of the round, or `Late` if this machine is too busy.
@@ -99,7 +100,7 @@ impl Freshness {
                 };
                 return turn.run(round(ends)).await;
             }
-            // The present round may have begun too early for this caller. The next one has not.
+            // The current round may have begun too early for this caller, but the next one will not.
             let patience = if succeed { 2 * ROUND_WITHIN } else { Duration::ZERO };
             let ended = timeout_at(deadline + patience, rounds.changed()).await;
             if ended.is_err() {
@@ -112,8 +113,8 @@ impl Freshness {
         }
     }
 
-    /// The right to run the next round. `None` while another one is running, or if a completed one is sufficient for
-    /// this caller.
+    /// Acquires the right to run the next round. `None` while another round is running, or if a completed one is
+    /// sufficient for this caller.
     fn take_turn(&self, moment: Moment) -> Option<Turn<'_>> {
         let mut is_mine = false;
         self.rounds.send_if_modified(|rounds| {
@@ -130,7 +131,7 @@ impl Freshness {
     }
 }
 
-/// A running round. Its end wakes all waiting callers.
+/// Guard for a running round. Dropping it wakes all waiting callers.
 struct Turn<'a> {
     freshness: &'a Freshness,
     number: u64,

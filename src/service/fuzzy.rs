@@ -1,14 +1,14 @@
 //! Watches of all configs or services whose names match a pattern (Nacos 3). Clients are notified when one is created
 //! or deleted, not when its content changes. A service exists from its first instance to its last.
 //!
-//! With a watch, a client sends the names that it knows. It receives the difference to the existing names in batches of
+//! With a watch, a client sends the names that it knows. It receives the diff against the existing names in batches of
 //! twenty, and then each change. Both work in the same way: for each pattern, the node stores the names that the client
-//! *knows*, because it has sent them or acknowledged a push, and sends the difference to the present. The content of a
-//! push is determined when it is sent, also when it is repeated. A client therefore never receives an old state after a
-//! newer one, and changes during a push are sent after it.
+//! *knows*, because it has sent them or acknowledged a push, and sends the diff against the current state. The content
+//! of a push is determined when it is sent, including on retries. A client therefore never receives an old state after
+//! a newer one, and changes during a push are sent after it.
 //!
-//! A client is only told of names that it may read. When its permissions change, it is sent the difference for the names
-//! that it may read from then on. It keeps those that it may no longer read: they were not deleted.
+//! A client is only notified of names that it may read. When its permissions change, it is sent the diff for the names
+//! that it may now read. It keeps those that it may no longer read, because they were not deleted.
 //!
 //! A node that lags behind first catches up with the moment at which the client sent its names, as for configs
 //! (`service::config::watch`).
@@ -37,11 +37,12 @@ pub use self::watchable::Watchable;
 pub const PATTERNS_MAX: usize = 20;
 /// Maximum number of names in a batch.
 const BATCH: usize = 20;
-/// Maximum number of names that are accepted from a client for a pattern. Further ones are ignored.
+/// Maximum number of names that are accepted from a client for a pattern. Additional ones are ignored.
 const KNOWN_MAX: usize = 2 * MATCHES_MAX;
-/// Maximum number of searches for the matches of a pattern if each becomes outdated because of many changes.
+/// Maximum number of attempts to search for the matches of a pattern, if concurrent changes keep invalidating the
+/// result.
 const SEARCHES_MAX: usize = 10;
-/// As for watches of configs.
+/// ReadIndex timeout and backoff, the same as for config watches.
 const PROOF_WITHIN: Duration = Duration::from_secs(10);
 const PROOF_REST: Duration = Duration::from_millis(100);
 
@@ -64,9 +65,9 @@ struct PatternRequests<K> {
 struct WantedPattern<K> {
     /// The client's request, until the sending task has taken it.
     said: Option<Said<K>>,
-    /// What the client may be told of.
+    /// The names that the client may see.
     visible: Visible,
-    /// True if the sending task does not know `visible` yet.
+    /// True if the sending task has not yet picked up `visible`.
     is_changed: bool,
 }
 
@@ -80,10 +81,10 @@ struct Said<K> {
     asked: Moment,
 }
 
-/// All patterns of a connection, and what is new about them.
+/// All patterns of a connection, and their pending updates.
 struct PatternNews<K> {
     texts: BTreeSet<Arc<str>>,
-    /// New requests of the client, with what it may be told of.
+    /// New client requests, each with the names that the client may see.
     said: Vec<(Arc<str>, Said<K>, Visible)>,
     /// Changed permissions for other patterns.
     visible: Vec<(Arc<str>, Visible)>,
@@ -94,7 +95,7 @@ struct PatternNews<K> {
 pub enum PatternWatchResult {
     /// The client is notified of all matches.
     Whole,
-    /// There are more matches than allowed; the client is not told of the rest.
+    /// There are more matches than allowed; the client is not notified of the rest.
     Partly,
     /// The pattern is not watched, because the connection or the node has too many.
     TooMany,
@@ -109,7 +110,7 @@ pub trait FuzzyPusher: Sized {
 /// A push about a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FuzzyNotice {
-    /// A part of the difference between the names that the client knew and the existing ones.
+    /// One batch of the diff between the names that the client knew and the existing ones.
     Batch {
         /// The pattern.
         pattern: Arc<str>,
@@ -173,7 +174,7 @@ impl Services {
         })
     }
 
-    /// Searches for the matches of a pattern on a thread that may block, because it may visit every name of the
+    /// Searches for the matches of a pattern on the blocking thread pool, because it may scan every name in the
     /// namespace.
     async fn search<K: Watchable>(self: &Arc<Self>, text: &str, pattern: &FuzzyPattern) -> Result<()> {
         let Some(began) = K::push(self).begin_search(text) else {
@@ -324,8 +325,8 @@ impl<K: Named> FuzzyWatch<K> {
         }
     }
 
-    /// Applies changed permissions. `find` returns what the client may read of a pattern. Returns whether anything may be
-    /// left out.
+    /// Applies changed permissions. `find` returns the names that the client may read for a pattern. Returns whether
+    /// any names may be hidden.
     pub fn review(&self, find: impl Fn(&str) -> Visible) -> bool {
         let (mut is_changed, mut is_partial) = (false, false);
         for (text, wanted) in &mut self.wanted().patterns {
@@ -378,7 +379,7 @@ impl<K: Named> FuzzyWatch<K> {
 }
 
 impl<K> WantedPattern<K> {
-    /// Sets what the client may be told of. Returns whether this is new.
+    /// Sets the names that the client may see. Returns whether they changed.
     fn see(&mut self, visible: Visible) -> bool {
         let is_new = self.visible != visible;
         self.visible = visible;
@@ -407,7 +408,7 @@ enum FuzzySubject<K> {
     Change(K),
 }
 
-/// What a client knows and what must be sent to it. Uses a clock only for repetitions.
+/// Tracks what a client knows and what must be sent to it. Uses a clock only for retries.
 #[derive(Debug)]
 struct Teller<K> {
     patterns: BTreeMap<Arc<str>, PatternState<K>>,
@@ -421,7 +422,7 @@ struct Teller<K> {
 #[derive(Debug)]
 struct PatternState<K> {
     pattern: FuzzyPattern,
-    /// What the client may be told of.
+    /// The names that the client may see.
     visible: Visible,
     /// Names that the client knows, because it has sent them or acknowledged a push.
     keys: BTreeSet<K>,
@@ -453,7 +454,7 @@ impl<K> PatternState<K>
 where
     K: Watchable,
 {
-    /// True if the client is told of this name.
+    /// True if the client is notified of this name.
     fn covers(&self, key: &K) -> bool {
         self.pattern.matches(key) && self.visible.shows(&key.resource())
     }
@@ -467,7 +468,7 @@ impl<K: Watchable> Teller<K> {
             .collect()
     }
 
-    /// Starts to send the difference for a pattern. This replaces an earlier synchronisation of the same pattern.
+    /// Starts sending the diff for a pattern. This replaces an earlier synchronisation of the same pattern.
     fn begin(&mut self, text: Arc<str>, said: Said<K>, matched: &BTreeSet<K>, visible: Visible) {
         let differing = said.known.symmetric_difference(matched);
         let differing = differing.filter(|key| visible.shows(&key.resource()));
@@ -496,7 +497,7 @@ impl<K: Watchable> Teller<K> {
         self.patterns.insert(text, known);
     }
 
-    /// Sets what the client may be told of for a pattern. Returns the pattern, unless the watch has ended.
+    /// Sets the names that the client may see for a pattern. Returns the pattern, unless the watch has ended.
     fn show(&mut self, text: &str, visible: Visible) -> Option<FuzzyPattern> {
         let known = self.patterns.get_mut(text)?;
         known.visible = visible;
@@ -514,8 +515,8 @@ impl<K: Watchable> Teller<K> {
         }
     }
 
-    /// A name was created or deleted. Nothing is sent if the client knows it for every matching pattern. If a push
-    /// about it is in progress, its acknowledgement triggers the comparison.
+    /// Handles the creation or deletion of a name. Nothing is sent if the client already knows the change for every
+    /// matching pattern. If a push for the name is in flight, its acknowledgement triggers the comparison.
     fn touched(&mut self, key: &K, exists: bool) {
         let mut watches = self.patterns.values().filter(|known| known.covers(key));
         if watches.any(|known| known.keys.contains(key) != exists) {
@@ -523,8 +524,8 @@ impl<K: Watchable> Teller<K> {
         }
     }
 
-    /// The push for a subject with the present state, and the names that it reports. `None` if the watch has ended or
-    /// was replaced, or if the client may no longer read the name.
+    /// Builds the push for a subject from the current state, with the names that it reports. `None` if the watch has
+    /// ended or was replaced, or if the client may no longer read the name.
     fn notice(
         &self,
         subject: &FuzzySubject<K>,
@@ -570,7 +571,7 @@ impl<K: Watchable> Teller<K> {
         sync.filter(|sync| sync.number == number)
     }
 
-    /// A push was acknowledged or has failed.
+    /// Handles a push that was acknowledged or has failed.
     fn ended(
         &mut self,
         subject: &FuzzySubject<K>,
@@ -601,7 +602,7 @@ impl<K: Watchable> Teller<K> {
         Failed::Rests
     }
 
-    /// After the last batch of the first synchronisation, the client is told that it is complete.
+    /// After the last batch of the first synchronisation, notifies the client that it is complete.
     fn batch_taken(&mut self, text: &Arc<str>, number: u64) {
         let known = self.patterns.get_mut(text);
         let sync = known.and_then(|known| known.sync.as_mut());

@@ -1,5 +1,5 @@
-//! Takes over what other registries hold, item by item, as if clients had written it. The same rules, notifications and
-//! audit apply.
+//! Imports data from other registries, item by item, as if clients had written it. The same rules, notifications and
+//! auditing apply.
 
 mod accounts;
 mod configs;
@@ -32,36 +32,37 @@ use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
 
-/// Number of configs that are written at the same time.
+/// Number of configs that are written concurrently.
 const AT_ONCE: usize = 64;
 
 /// Options of an import.
 #[derive(Clone, Debug)]
 pub struct ImportOptions {
-    /// Whether something that exists and differs is replaced.
+    /// Whether existing items that differ are overwritten.
     pub overwrites: bool,
     /// Message for the history of each config.
     pub message: String,
-    /// The registry with which the import records a sync base; `None` for a source that is no registry, such as a zip file.
+    /// The registry for which the import records a sync base; `None` for a source that is not a registry, such as a zip
+    /// file.
     pub registry: Option<RegistryId>,
-    /// Whether changes that were made here since the base are treated like any other difference.
+    /// Whether local changes since the base are treated like any other difference.
     pub ignores_base: bool,
-    /// Who asks, and whether it is a dry run.
+    /// The caller, including whether this is a dry run.
     pub caller: Caller,
-    /// The users and roles that a dry run would have made so far.
+    /// The users and roles that a dry run would have created so far.
     pub foreseen: Arc<Foreseen>,
 }
 
-/// What to do with an item, after a look at what is here.
+/// The action for an item, after comparing it with the local state.
 pub(super) enum Step {
-    /// Nothing.
+    /// Leave the local state unchanged.
     Stay(Imported),
-    /// Write it.
+    /// Write the item.
     Write(Outcome),
 }
 
 impl ImportOptions {
-    /// The step for an item: `differences` is `None` if there is nothing of this name yet, and empty if the same is here.
+    /// The step for an item. `differences` is `None` if the item does not exist locally, and empty if it is identical.
     pub(super) fn step(&self, differences: Option<String>) -> Step {
         match differences {
             None => Step::Write(Outcome::Created),
@@ -84,7 +85,7 @@ impl ImportOptions {
     }
 }
 
-/// The config to which an item belongs. Items of one config are written one after the other.
+/// The config to which an item belongs. Items of one config are written sequentially.
 fn config_of((item, _): &(Item, Option<Agreed>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
@@ -93,12 +94,12 @@ fn config_of((item, _): &(Item, Option<Agreed>)) -> Option<&Name> {
     }
 }
 
-/// The parts into which an import writes.
+/// The services to which an import writes.
 #[derive(Debug)]
 pub struct Importer {
     /// For users, roles and permissions.
     pub access: Arc<Access>,
-    /// For configs and their variants.
+    /// For configs and their gray versions.
     pub configs: Arc<Configs>,
     /// For namespaces.
     pub namespaces: Namespaces,
@@ -111,10 +112,10 @@ pub struct Importer {
 }
 
 impl Importer {
-    /// Topics of notices for which the settings of this node need no change.
+    /// Notice topics that the settings of this node already satisfy.
     pub fn met(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
-            // The notice on all checks says enough.
+            // The notice about all health checks is sufficient.
             HealthChecks::Off => vec![Topic::HttpChecks],
             HealthChecks::Tcp => vec![Topic::HealthChecks],
             HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
@@ -125,7 +126,7 @@ impl Importer {
         met
     }
 
-    /// Takes over items, and returns a result for each.
+    /// Imports items, and returns a result for each.
     ///
     /// # Errors
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
@@ -169,7 +170,7 @@ impl Importer {
         Ok(done)
     }
 
-    /// The MD5 by which the sync base would record the version here; `None` if there is none.
+    /// The MD5 that the sync base would record for the local version; `None` if there is none.
     fn md5_here(&self, about: &Followed) -> Option<Md5> {
         match about {
             Followed::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
@@ -272,7 +273,7 @@ impl Importer {
             return Ok(Outcome::Equal.into());
         }
         let known = self.namespaces.get(known.as_public_str()).ok();
-        // Most files only tell the id.
+        // Most files contain only the ID.
         if known.is_some() && name == id && description.is_empty() {
             return Ok(Outcome::Equal.into());
         }
@@ -292,7 +293,7 @@ impl Importer {
                     .await
                     .map(|()| Outcome::Created.into())
                 {
-                    // Without a namespace, its configs would show only to those who know the id.
+                    // Without a namespace entry, its configs would be visible only to users who know the ID.
                     Err(Error::NamespaceIllegal(why)) if name != id => {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)
@@ -311,7 +312,7 @@ impl Importer {
     }
 }
 
-/// True for errors that say nothing about the item: the same may succeed a moment later.
+/// True for transient errors, which are unrelated to the item and may not recur on retry.
 fn is_about_this_moment(error: &Error) -> bool {
     error.retryable() || matches!(error, Error::Indeterminate(_) | Error::Internal(_))
 }

@@ -1,9 +1,9 @@
-//! Distributed locks: requests for them, and the expiry of leases, waits and offers.
+//! Distributed locks: lock requests, and the expiry of leases, waits and offers.
 //!
-//! The locks themselves are part of the replicated state. [`AppliedLocks`] follows their changes and records when this
-//! node learned of each step. Only the leader lets something expire, by a command that names the step; a renewal that is
-//! applied before it therefore prevents the expiry. The clock is read only here and never while a command is applied. A
-//! lease is counted from the time at which it was applied, so it may end late but never early.
+//! The locks themselves are part of the replicated state. [`AppliedLocks`] tracks their changes and records when this
+//! node applied each step. Only the leader expires a step, with a command that names it, so a renewal that is applied
+//! first prevents the expiry. The clock is read only here and never while a command is applied. A lease is counted from
+//! the time at which it was applied, so it may end late but never early.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,13 +21,13 @@ use domain::state::{ACCESS_LEVEL, Command, Event, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Time that a free lock is reserved for the first waiting client. Then it is offered to the next one.
+/// Time for which a free lock is reserved for the first waiting client, before it is offered to the next one.
 const OFFERED_FOR: Duration = Duration::from_secs(5);
 
 /// Additional time after which a waiting client is removed if it has not ended its wait itself.
 const WAIT_GRACE: Duration = Duration::from_secs(10);
 
-/// Requests for locks.
+/// Handles lock requests.
 #[derive(Debug)]
 pub struct Locks {
     log: ReplicatedLog,
@@ -40,7 +40,7 @@ pub struct AppliedLocks {
     state: Arc<Reader>,
     known: Mutex<LockTable>,
     offered: Notify,
-    /// Notified when there is a lock.
+    /// Notified when a lock exists.
     begun: Notify,
 }
 
@@ -54,7 +54,7 @@ struct LockTable {
 #[derive(Debug)]
 struct Tracked {
     lock: Arc<Lock>,
-    /// When this node learned of each step that can expire, by the index of its log entry.
+    /// When this node applied each step that can expire, by log index.
     heard: HashMap<u64, Instant>,
 }
 
@@ -188,7 +188,7 @@ impl AppliedLocks {
         self.begun.notify_one();
     }
 
-    /// Waits until there is a lock. One caller at a time.
+    /// Waits until at least one lock exists. Supports one caller at a time.
     ///
     /// # Cancel safety
     /// Cancel safe.

@@ -1,5 +1,5 @@
-//! The replicated log, as the parts of [`Services`](super::Services) use it. Each of their writes goes through
-//! `ReplicatedLog::propose`, which refuses changes of read-only copies.
+//! The replicated log, as used by the parts of [`Services`](super::Services). All their writes go through
+//! `ReplicatedLog::propose`, which rejects changes to read-only copies.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use engine::clock;
 use engine::consensus::{Handle, ProposeError};
 use engine::error::{Error, Result};
 
-/// Writes to the replicated state, and the order between writes and local reads.
+/// Writes to the replicated state, and orders local reads after writes.
 #[derive(Clone, Debug)]
 pub struct ReplicatedLog {
     consensus: Handle,
     state: Arc<Reader>,
     readiness: Arc<Readiness>,
-    /// Time limit for a write or a linearizable read.
+    /// Timeout for a write or a linearizable read.
     write_timeout: Duration,
 }
 
@@ -41,14 +41,14 @@ impl ReplicatedLog {
         }
     }
 
-    /// Proposes a command and waits until it is applied on this node, so that reads here already see the result.
+    /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
     pub(super) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
         self.check_owner(caller, &command)?;
         self.send(caller, self.author_of(caller, &command), command).await
     }
 
-    /// As [`ReplicatedLog::propose`], for a release whose id is wanted. Needs feature level 4. The others of a series wait
-    /// until the first one has its id.
+    /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later releases of a
+    /// series wait until the first one has its ID.
     pub(super) async fn propose_in(
         &self,
         caller: &Caller,
@@ -77,7 +77,7 @@ impl ReplicatedLog {
     }
 
     async fn send(&self, caller: &Caller, author: Option<Author>, command: Command) -> Result<Outcome> {
-        // Otherwise an SDK would repeat a delayed write that is still under way.
+        // Otherwise an SDK would retry a delayed write that is still in progress.
         let left = self.write_timeout.saturating_sub(caller.waited);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
         loop {
@@ -110,7 +110,7 @@ impl ReplicatedLog {
         Ok(Some(directory.revision()))
     }
 
-    /// The author, if the audit log or a rule for approvals needs one. What the server does by itself is not audited.
+    /// The author, if the audit log or an approval rule needs one. The server's own actions are not audited.
     fn author_of(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
         let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
@@ -124,7 +124,7 @@ impl ReplicatedLog {
         if level >= LEVEL_3 {
             return Some(caller.author());
         }
-        // Older nodes do not know these.
+        // Older nodes do not support these fields.
         Some(Author {
             standing: Standing::Program,
             emergency: String::new(),
@@ -132,7 +132,7 @@ impl ReplicatedLog {
         })
     }
 
-    /// Refuses changes of what is copied from another site.
+    /// Rejects commands that change read-only copies of another site.
     fn check_owner(&self, caller: &Caller, command: &Command) -> Result<()> {
         match self.state.follows() {
             Some(task) if task.is_read_only => {
@@ -145,8 +145,8 @@ impl ReplicatedLog {
         }
     }
 
-    /// Refuses to change what is copied from another site. A node that has not applied the beginning of the copying yet may
-    /// let a change pass; the follower then undoes it and lists it.
+    /// Rejects changes to a namespace that is copied from another site. A node that has not yet applied the start of
+    /// the sync may let a change through; the sync then reverts and reports it.
     pub(super) fn check_owned_here(&self, caller: &Caller, namespace: &NamespaceId) -> Result<()> {
         let owner = self.state.follows().filter(|task| task.owns(namespace));
         match owner {
@@ -158,7 +158,7 @@ impl ReplicatedLog {
         }
     }
 
-    /// For dry runs: the refusal that a release would get now; `None` if it would be made.
+    /// For dry runs: the rejection that a release would currently get; `None` if it would succeed.
     pub(super) async fn foresee(&self, caller: &Caller, command: &Command) -> Result<Option<Outcome>> {
         self.catch_up().await?;
         self.check_owner(caller, command)?;
@@ -176,14 +176,14 @@ impl ReplicatedLog {
     /// Waits until local reads see everything that was acknowledged before this call.
     ///
     /// # Errors
-    /// No leader with a majority answered in time. The read can safely be repeated.
+    /// No leader with a quorum responded in time. The read can safely be retried.
     pub async fn catch_up(&self) -> Result<()> {
         self.readiness.check_not_lagging()?;
         let deadline = clock::now() + self.write_timeout;
         Ok(self.consensus.read_index(deadline).await?)
     }
 
-    /// Refuses what not all nodes of the cluster know yet. `what` ends with "need" or "needs".
+    /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
     pub(super) fn needs_level(&self, level: u32, what: &str) -> Result<()> {
         if self.state.feature_level() >= level {
             return Ok(());
@@ -193,12 +193,12 @@ impl ReplicatedLog {
         )))
     }
 
-    /// Time limit for a write or a linearizable read.
+    /// Timeout for a write or a linearizable read.
     pub(super) fn write_timeout(&self) -> Duration {
         self.write_timeout
     }
 
-    /// The raft core.
+    /// The Raft core.
     pub(super) fn consensus(&self) -> &Handle {
         &self.consensus
     }

@@ -1,4 +1,4 @@
-//! The counters of requests.
+//! Request counters.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ pub struct Metrics {
     pub http: Http,
     /// Counters of the gRPC server.
     pub grpc: Arc<Grpc>,
-    /// Whether there is a metrics page.
+    /// Whether the metrics page is enabled.
     pub is_shown: bool,
     /// Number of lines that the text log has dropped so far.
     pub log_lines_dropped: fn() -> u64,

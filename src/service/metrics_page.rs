@@ -1,4 +1,4 @@
-//! The metrics page. Values of queues and positions in the log are read when the page is requested.
+//! The metrics page. Queue lengths and log positions are read at scrape time.
 
 mod cluster;
 mod nacos;
@@ -77,7 +77,7 @@ impl Services {
         Some(page.finish())
     }
 
-    /// Notifications of listeners and subscribers.
+    /// Metrics of notifications to listeners and subscribers.
     fn push_page(&self, page: &mut Page) {
         let (waiting, keys, watches) = self.configs.push.load();
         page.count(&names::PUSH_WAITING, &[], waiting as u64);

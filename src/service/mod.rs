@@ -1,10 +1,11 @@
 //! Use cases of the server, independent of protocols.
 //!
-//! Adapters (`http`, `grpc`) parse requests and render answers; everything in between is here, by topic. Each topic is a
-//! part of [`Services`] with its own fields. Requests and answers are plain values. [`Caller`] identifies the client.
+//! Adapters (`http`, `grpc`) parse requests and render responses; everything in between is here, by topic. Each topic
+//! is a part of [`Services`] with its own fields. Requests and responses are plain values. [`Caller`] identifies the
+//! client.
 //!
-//! Topics use each other in one direction only, as `ARROWS` in the tests of the project lists. A topic, and each of its
-//! background tasks, gets the parts that it needs. Only the topics that combine all others use [`Services`].
+//! Dependencies between topics are acyclic, as listed by `ARROWS` in the project tests. A topic, and each of its
+//! background tasks, receives only the parts that it needs. Only the topics that combine all others use [`Services`].
 
 pub mod access;
 pub mod activity;

@@ -25,7 +25,7 @@ pub struct Namespaces {
 }
 
 impl Namespaces {
-    /// Creates this part of the services.
+    /// Creates the namespace service.
     pub fn new(shared: &Shared) -> Namespaces {
         Namespaces {
             log: shared.log.clone(),
@@ -38,7 +38,7 @@ impl Namespaces {
         self.state.namespaces()
     }
 
-    /// Namespaces that nobody has created, but that have configs, prompts or skills. Blocks.
+    /// Implicit namespaces: those that were never created, but have configs, prompts or skills. Blocks the thread.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -62,17 +62,17 @@ impl Namespaces {
         Ok(ids.into_iter().map(summary).collect())
     }
 
-    /// A namespace by id.
+    /// A namespace by ID.
     ///
     /// # Errors
-    /// It does not exist.
+    /// The namespace does not exist.
     pub fn get(&self, id: &str) -> Result<Summary> {
         self.state
             .namespace(&NamespaceId::new(id))
             .ok_or_else(|| Error::NoNamespace { id: id.to_owned() })
     }
 
-    /// How many things of each kind a namespace has, whether somebody has created it or not. Blocks.
+    /// The number of resources of each kind in a namespace, which may be implicit. Blocks the thread.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -80,15 +80,15 @@ impl Namespaces {
         self.state.holdings(id).map_err(unreadable)
     }
 
-    /// True if a namespace has this id.
+    /// True if a namespace has this ID.
     pub fn has(&self, id: &str) -> bool {
         self.get(id).is_ok()
     }
 
-    /// Creates a namespace. If the id is blank, a random UUID is used. A dry run only checks id and name.
+    /// Creates a namespace. If the ID is blank, a random UUID is used. A dry run only validates the ID and name.
     ///
     /// # Errors
-    /// The id or the name is invalid, or the id is taken; otherwise as for any write.
+    /// The ID or the name is invalid, or the ID is taken; otherwise as for any write.
     pub async fn create(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let id = if id.trim().is_empty() {
             uuid_v4(rand::random())
@@ -173,7 +173,7 @@ fn wanted(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceDat
     })
 }
 
-/// Makes a UUID of version 4 (RFC 9562 §5.4) from 128 random bits.
+/// Builds a version 4 UUID (RFC 9562 §5.4) from 128 random bits.
 fn uuid_v4(random: u128) -> String {
     let bits = random & !(0xf << 76) & !(0x3 << 62) | (0x4 << 76) | (0x2 << 62);
     let hex = format!("{bits:032x}");

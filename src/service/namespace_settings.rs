@@ -1,4 +1,4 @@
-//! The settings of namespaces, and the list that shows them beside syntax and approval rules.
+//! Namespace settings, and the list that shows them together with syntax and approval rules.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +16,10 @@ use domain::state::LEVEL_4;
 use domain::syntax;
 use engine::error::{Error, Result};
 
-/// Maximum length of a key that may differ, in bytes.
+/// Maximum length of a key that may differ between environments, in bytes.
 const KEY_BYTES_MAX: usize = 512;
 
-/// Everything that is set for a namespace.
+/// All settings of a namespace.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ShownSettings {
@@ -28,24 +28,24 @@ pub struct ShownSettings {
     settings: Settings,
     syntax: syntax::Rules,
     rules: Vec<Rule>,
-    /// Which of the stored values cannot be read. Their defaults are shown.
+    /// The stored values that cannot be parsed. Their defaults are shown instead.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     errors: Vec<String>,
 }
 
-/// A change of the settings. It names keys one by one, so that two people can change the list at the same time.
+/// A change of the settings. It adds and removes individual keys, so that two users can edit the list concurrently.
 #[derive(Debug, Default)]
 pub struct SettingsChange {
     /// The new colour, or none; `None` keeps it.
     pub colour: Option<Option<Colour>>,
-    /// Keys that may differ from now on.
+    /// Keys to add to the list of keys that may differ.
     pub allowed: BTreeSet<String>,
-    /// Keys that may no longer differ.
+    /// Keys to remove from the list of keys that may differ.
     pub forbidden: BTreeSet<String>,
 }
 
 impl Services {
-    /// What is set for each namespace in which the caller may read something.
+    /// The settings of each namespace in which the caller has any read permission.
     pub fn namespace_settings(&self, rights: &Rights) -> Vec<ShownSettings> {
         let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
         let readable = self
@@ -68,11 +68,12 @@ impl Services {
         shown.collect()
     }
 
-    /// Changes the settings of a namespace. The colour needs an administrator, and keys the permission to write all its
-    /// configs. A new colour also replaces settings that cannot be read.
+    /// Changes the settings of a namespace. Changing the colour requires an administrator; changing the keys requires
+    /// write permission for all configs of the namespace. A new colour also replaces settings that cannot be parsed.
     ///
     /// # Errors
-    /// The caller may not, there is no such namespace, or a limit is exceeded; otherwise as for any write.
+    /// The caller does not have permission, the namespace does not exist, or a limit is exceeded; otherwise as for any
+    /// write.
     pub async fn change_namespace_settings(
         &self,
         caller: &Caller,

@@ -1,4 +1,4 @@
-//! Registration, beats, deregistration and queries of service instances.
+//! Registration, heartbeats, deregistration and queries of service instances.
 
 pub mod admin;
 pub mod client;
@@ -74,7 +74,7 @@ impl ServiceName<'_> {
     }
 }
 
-/// Error for a text that is not of the form `group@@service`.
+/// Error for a name that is not of the form `group@@service`.
 pub fn not_grouped() -> Error {
     Error::Invalid(
         "Param 'serviceName' is illegal, it should be format as 'groupName@@serviceName'".to_owned(),
@@ -96,7 +96,7 @@ pub struct NewInstance<'a> {
     pub cluster: Cow<'a, str>,
     /// Weight, 0 to 10,000; `None` means 1.
     pub weight: Option<f64>,
-    /// Whether readers see the instance; `None` means true.
+    /// Whether the instance is returned to consumers; `None` means true.
     pub enabled: Option<bool>,
     /// Metadata set by the client.
     pub metadata: Metadata,
@@ -152,7 +152,7 @@ impl NewInstance<'_> {
 /// The instance that a client deregisters.
 #[derive(Clone, Debug)]
 pub struct Leaving {
-    /// The instance's address and cluster. If it is not in this cluster, it is looked for in all others.
+    /// The instance's address and cluster. If it is not in this cluster, all other clusters are searched.
     pub endpoint: Endpoint,
     /// The kind that the client has given, if any. If it is wrong, nothing happens, as recorded from Nacos.
     pub kind: Option<Kind>,
@@ -216,7 +216,7 @@ pub struct ServiceRegistry {
     pub(super) discovery: Arc<Discovery>,
     /// Runtime switches.
     board: Arc<Board>,
-    /// Whether data of the log may be shown.
+    /// Whether replicated data may be served.
     readiness: Arc<LogReadiness>,
     settings: settings::Naming,
 }
@@ -244,15 +244,15 @@ impl ServiceRegistry {
         self.settings.metadata_max
     }
 
-    /// The health checks that this node makes of persistent instances.
+    /// The health checks that this node runs on persistent instances.
     pub fn health_checks(&self) -> HealthChecks {
         self.settings.health_checks
     }
 
-    /// Registers or updates an instance that is kept alive by beats.
+    /// Registers or updates an instance that is kept alive by heartbeats.
     ///
     /// # Errors
-    /// The service holds persistent instances, or the registry is full.
+    /// The service has persistent instances, or the registry is full.
     pub async fn register(
         &self,
         service: ServiceKey,
@@ -270,7 +270,7 @@ impl ServiceRegistry {
         self.operate(service, endpoint, what).await.map(drop)
     }
 
-    /// Deregisters an instance, even if it is not known here.
+    /// Deregisters an instance, even if this node does not know it.
     ///
     /// # Errors
     /// This node is still starting; for a persistent instance also as for any write.
@@ -296,8 +296,8 @@ impl ServiceRegistry {
         }
     }
 
-    /// The kind of an instance for which the client has named none: that of the existing instance, or that of the
-    /// service. `None` if neither is known here.
+    /// The kind of an instance for which the client specified none: that of the existing instance, or that of the
+    /// service. `None` if this node knows neither.
     fn kind_at(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
         self.discovery.with_registry(|registry, _| {
             let seen = registry.instance(service, endpoint);
@@ -308,7 +308,7 @@ impl ServiceRegistry {
     /// As [`ServiceRegistry::kind_at`], but first catches up with the log. If the kind is still unknown, returns the default
     /// set by operators.
     async fn kind_by_log(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
-        // Without a majority, the state of this node must be sufficient.
+        // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
         }
@@ -316,8 +316,8 @@ impl ServiceRegistry {
         self.kind_at(service, endpoint).unwrap_or_else(default)
     }
 
-    /// Handles a beat. `full` is the instance as described by a full beat. Returns the time until the next beat, ms, or
-    /// `None` if the instance is unknown and the client must register.
+    /// Handles a heartbeat. `full` is the instance as described by a full heartbeat. Returns the time until the next
+    /// heartbeat in milliseconds, or `None` if the instance is unknown and the client must register.
     ///
     /// # Errors
     /// As [`ServiceRegistry::register`].
@@ -344,11 +344,11 @@ impl ServiceRegistry {
         }
     }
 
-    /// Handles a beat for an instance that the client considers persistent. It has no effect. Returns the time until
-    /// the next beat, ms.
+    /// Handles a heartbeat for an instance that the client considers persistent. It has no effect. Returns the time
+    /// until the next heartbeat, in milliseconds.
     ///
     /// # Errors
-    /// There is no such persistent instance. The answer "unknown" would make the client register an ephemeral one.
+    /// There is no such persistent instance. An "unknown" response would make the client register an ephemeral one.
     pub fn beat_in_vain(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<u64> {
         let found = self.discovery.with_registry(|registry, _| {
             let place = registry.place_of(service, endpoint);
@@ -394,11 +394,11 @@ impl ServiceRegistry {
         }
     }
 
-    /// The JSON of a service for readers (nacos-protocol.md, "The JSON of a service"). Stored bytes are returned while
-    /// nothing changes.
+    /// The JSON of a service for consumers (nacos-protocol.md, "The JSON of a service"). The bytes are cached until the
+    /// service changes.
     ///
     /// # Errors
-    /// This node does not know all instances yet. The query can safely be repeated.
+    /// This node has not loaded all instances yet. The query can safely be retried.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Result<Bytes> {
         self.is_ready_for(service)?;
         Ok(self.discovery.query(service, filter, form))
@@ -414,12 +414,12 @@ impl ServiceRegistry {
         })
     }
 
-    /// Checks that readers of a service may be answered. For a service with persistent instances this depends on the
-    /// log alone, even while clients of other services are still expected. An unknown service also requires the log,
-    /// because it may have persistent instances.
+    /// Checks that queries for a service can be served. For a service with persistent instances this depends only on
+    /// the log, even while clients of other services are still expected to reconnect. An unknown service also requires
+    /// the log, because it may have persistent instances.
     ///
     /// # Errors
-    /// They may not be answered yet.
+    /// Queries for the service cannot be served yet.
     pub fn is_ready_for(&self, service: &ServiceKey) -> Result<()> {
         if let Err(not_yet) = self.readiness.check_log_readable() {
             return match self.kind(service) {
@@ -433,10 +433,10 @@ impl ServiceRegistry {
         }
     }
 
-    /// Checks that readers of the registry may be answered.
+    /// Checks that queries of the registry can be served.
     ///
     /// # Errors
-    /// They may not be answered yet.
+    /// Queries cannot be served yet.
     pub fn is_ready(&self) -> Result<()> {
         self.readiness.check_log_readable()?;
         check_ready(self.discovery.readiness())
@@ -459,7 +459,7 @@ pub(super) fn wrong_kind(service: &str, holds: Kind) -> Error {
         Kind::Ephemeral => ("persistent", "ephemeral"),
         Kind::Persistent => ("ephemeral", "persistent"),
     };
-    // The text is recorded from Nacos, with the space at its end.
+    // The message is recorded from Nacos, including the trailing space.
     let text = format!(
         "errCode: 400, errMsg: Current service {service} is {kind} service, can't register {other} instance. "
     );

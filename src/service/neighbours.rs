@@ -1,8 +1,8 @@
-//! Who calls a service, what its instances call themselves, and which configs both read.
+//! The dependencies of a service: its callers, the services that its instances call, and the configs that both read.
 //!
-//! Nothing of this is reported by applications: it follows from what their connections register, subscribe to and listen
-//! to. An instance belongs to the process that registered it. An instance that was registered over HTTP or by an operator
-//! has no connection, so all processes at its address count, and the answer says so.
+//! Applications do not report dependencies; they are inferred from what their connections register, subscribe to and
+//! listen to. An instance belongs to the process that registered it. An instance that was registered over HTTP or by an
+//! operator has no connection, so all processes at its address are included, and the result is marked as uncertain.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -18,26 +18,26 @@ use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, Tally};
 
-/// Maximum number of callers that are looked at; all are counted.
+/// Maximum number of callers that are analysed; all are counted.
 const CALLERS_MAX: usize = 1_000;
 
-/// Maximum number of connections and addresses that nodes are asked about. Beyond them, configs and called services are
-/// missing.
+/// Maximum number of connections and addresses in a peer query. For any beyond this limit, configs and called services
+/// are missing.
 const ASKED_MAX: usize = 2_000;
 
-/// Maximum size of the names in an answer of a node, in bytes; further ones are left out.
+/// Maximum size of the names in a node's response, in bytes. Additional names are omitted.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of each list in the result.
 const LISTED_MAX: usize = 200;
 
-/// Maximum number of addresses that are named of an application.
+/// Maximum number of addresses that are listed per application.
 const ADDRESSES_MAX: usize = 5;
 
 /// A name as sent between nodes: namespace, group, and name of the service or config.
 type Name = (String, String, String);
 
-/// A client of a node, and what it uses.
+/// A client of a node, and the services and configs that it uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Links {
     client: ConnectedClient,
@@ -50,7 +50,7 @@ pub(super) struct Links {
 /// Processes of an application that call a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Callers {
-    /// Services that they offer themselves, by which people know them.
+    /// The services that these processes provide, which identify them to operators.
     pub services: BTreeSet<ServiceKey>,
     /// Name of the application; may be empty.
     pub application: String,
@@ -64,20 +64,20 @@ pub struct Callers {
     pub configs: BTreeSet<ConfigKey>,
 }
 
-/// The surroundings of a service.
+/// The dependencies of a service.
 #[derive(Clone, Debug, Default)]
 pub struct Neighbours {
     /// Number of clients that subscribe to the service, on all nodes.
     pub caller_count: usize,
-    /// Those of them that were looked at, by application. The largest come first.
+    /// The analysed callers, grouped by application, largest group first.
     pub callers: Vec<Callers>,
-    /// Services that the instances call, with the instances of these.
+    /// Services that the instances call, with their instance counts.
     pub called: Vec<(ServiceKey, Tally)>,
     /// Configs that the instances read.
     pub configs: BTreeSet<ConfigKey>,
-    /// False if another process at the same address may be meant.
+    /// False if the result may include another process at the same address.
     pub is_certain: bool,
-    /// Nodes that did not answer.
+    /// Nodes that did not respond.
     pub silent: Vec<u64>,
 }
 
@@ -85,12 +85,12 @@ pub struct Neighbours {
 #[derive(Debug, Default)]
 struct Own {
     connections: HashSet<String>,
-    /// Of instances without a connection.
+    /// Addresses of instances without a connection.
     addresses: HashSet<String>,
 }
 
 impl Services {
-    /// The surroundings of a service, as far as the client may see them. Asks all nodes.
+    /// The dependencies of a service, limited to what the client may see. Queries all nodes.
     pub async fn neighbours(&self, service: &ServiceKey, naming: &Visible, config: &Visible) -> Neighbours {
         let callers = self
             .naming
@@ -102,7 +102,7 @@ impl Services {
             connections: own.connections.clone(),
             addresses: own.addresses.clone(),
         };
-        // By address, because the configs of a caller come over another connection.
+        // Query by address, because a caller reads its configs over another connection.
         wanted
             .addresses
             .extend(callers.first.iter().map(|one| one.ip.clone()));
@@ -164,7 +164,7 @@ impl Services {
         own
     }
 
-    /// The answer to [`Question::Links`].
+    /// Handles [`Question::Links`].
     pub(super) fn links_here(&self, wanted: &LinksWanted) -> Vec<Links> {
         let named = |id: &str| wanted.connections.contains(id);
         // The other connections of a process have the same address.
@@ -212,7 +212,7 @@ impl Services {
             .collect()
     }
 
-    /// Callers, put together by what they offer, their application and their SDK.
+    /// Groups callers by the services that they provide, their application and their SDK.
     fn by_application(
         &self,
         callers: &[Subscriber],
@@ -239,7 +239,7 @@ impl Services {
                 "" | "unknown" => process.map_or("", |process| &process.application),
                 name => name,
             };
-            // Without any name, only the address tells them apart.
+            // Without any name, only the address distinguishes them.
             let address = if services.is_empty() && application.is_empty() {
                 &*one.ip
             } else {
@@ -319,7 +319,7 @@ fn by_connection(processes: &[Process]) -> HashMap<&str, usize> {
     places.collect()
 }
 
-/// The address in the id of a connection: `<epochMillis>_<remoteIp>_<remotePort>`.
+/// The address in a connection ID: `<epochMillis>_<remoteIp>_<remotePort>`.
 fn address_in(id: &str) -> Option<String> {
     id.split('_').nth(1).map(str::to_owned)
 }

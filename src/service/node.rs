@@ -12,7 +12,7 @@ use engine::clock;
 use engine::cluster::Identity;
 use engine::settings::Settings;
 
-/// Space that must remain free on the disk while a file is received, bytes.
+/// Disk space that must remain free while a file is received, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;
 
 /// Names, addresses and limits of this node. They stay the same while it runs.
@@ -24,13 +24,13 @@ pub struct ThisNode {
     /// `host:port` of the HTTP port, as clients reach it.
     address: String,
     http_port: u16,
-    /// `https` if the HTTP port refuses clear text, otherwise `http`.
+    /// `https` if the HTTP port rejects plaintext, otherwise `http`.
     scheme: &'static str,
-    /// Fingerprint of the settings that find accounts of the company and give them roles.
+    /// Fingerprint of the settings for looking up external accounts and mapping their roles.
     company: u64,
     /// Highest feature level that this version supports.
     pub(super) feature_level: u32,
-    /// The data folder.
+    /// The data directory.
     folder: PathBuf,
     /// Metrics of the log writer, which include the free space on the disk.
     pub(super) writer: Arc<WriterMetrics>,
@@ -52,19 +52,19 @@ pub struct Trusted {
     pub hosts: Vec<String>,
 }
 
-/// What distinguishes a cluster from others.
+/// The identity and display settings of a cluster.
 #[derive(Debug)]
 pub struct ClusterLabel {
-    /// Id of the cluster; empty while it is not known.
+    /// ID of the cluster; empty while it is not known.
     id: String,
-    /// Name that people give the cluster, if any.
+    /// Display name of the cluster, if any.
     pub title: Option<String>,
-    /// Colour by which people recognize the cluster, `#rrggbb`.
+    /// Display colour of the cluster, as `#rrggbb`.
     pub colour: Option<String>,
 }
 
 impl ThisNode {
-    /// A node that starts now. `http_port` is the actual port; in the settings it may be 0.
+    /// Describes a node that is starting now. `http_port` is the actual port; in the settings it may be 0.
     pub fn new(
         identity: &Identity,
         feature_level: u32,
@@ -101,22 +101,22 @@ impl ThisNode {
         }
     }
 
-    /// Id of this node.
+    /// ID of this node.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// First characters of the cluster id; empty while the id is not known.
+    /// First characters of the cluster ID; empty while the ID is not known.
     pub fn cluster_name(&self) -> &str {
         self.cluster.id.get(..8).unwrap_or_default()
     }
 
-    /// Fingerprint of the settings that find accounts of the company and give them roles.
+    /// Fingerprint of the settings for looking up external accounts and mapping their roles.
     pub(super) fn company(&self) -> u64 {
         self.company
     }
 
-    /// Id of the cluster; empty while it is not known.
+    /// ID of the cluster; empty while it is not known.
     pub(super) fn cluster_id(&self) -> &str {
         &self.cluster.id
     }
@@ -127,15 +127,15 @@ impl ThisNode {
         format!("rnacos-{}", self.cluster_name())
     }
 
-    /// The folder for a temporary file of this size. `None` if the disk has too little space for the file and the data
-    /// that may be stored from it.
+    /// The directory for a temporary file of this size. `None` if the disk has too little space for the file and the
+    /// data that may be stored from it.
     pub fn room_for_file(&self, bytes: u64) -> Option<&Path> {
         let needed = 2 * bytes + FREE_BYTES_MIN;
         let free = self.writer.free_bytes.load(Ordering::Relaxed);
         (free >= needed).then_some(&*self.folder)
     }
 
-    /// The data folder.
+    /// The data directory.
     pub fn folder(&self) -> &Path {
         &self.folder
     }

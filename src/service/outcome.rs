@@ -1,4 +1,4 @@
-//! Turns what the replicated state cannot do into errors for clients.
+//! Converts failures of the replicated state into client errors.
 
 use domain::state::{Outcome, ReadError};
 use engine::error::Error;

@@ -1,5 +1,5 @@
-//! Proposals: changes that others look at before they are published (`domain::proposal`). This file decides who may change
-//! them, and what is refused before it reaches the log.
+//! Proposals: changes that are reviewed before they are published (`domain::proposal`). This module checks permissions
+//! and validates edits before they reach the log.
 
 mod due;
 mod shown;
@@ -31,9 +31,9 @@ const COMMENTS_OF_USER_MAX: usize = 50;
 const COMMENTS_OF_READERS_MAX: usize = 80;
 /// Maximum length of the patterns in a rule, in bytes.
 const PATTERN_MAX: usize = 256;
-/// Maximum number of approvals that a rule asks for.
+/// Maximum number of approvals that a rule may require.
 const APPROVALS_MAX: u32 = 10;
-/// Number of proposals whose texts are prepared at the same time. That parses configs and unpacks skills.
+/// Number of proposals whose contents are prepared concurrently. Preparing parses configs and unpacks skills.
 const REVIEWS_AT_ONCE: usize = 2;
 
 /// The proposals of the cluster.
@@ -48,7 +48,7 @@ pub struct Proposals {
 }
 
 impl Proposals {
-    /// Creates this part of the services.
+    /// Creates the proposal service.
     pub fn new(shared: &Shared, access: Arc<Access>, schedules: Arc<Schedules>) -> Proposals {
         Proposals {
             log: shared.log.clone(),
@@ -60,19 +60,19 @@ impl Proposals {
         }
     }
 
-    /// Carries out a change of a proposal, and returns its number. Whoever may read a config may propose to change it, comment,
-    /// and change or withdraw an own proposal. All else needs the permission to write, and rules need an administrator.
-    /// [`Time::is_guarded`] is set here.
+    /// Applies an edit to a proposal, and returns its number. Users who may read a config may propose changes to it,
+    /// comment, and revise or withdraw their own proposals. Everything else requires write permission, and rules
+    /// require an administrator. [`Time::is_guarded`] is set here.
     ///
     /// # Errors
-    /// It is refused, or some nodes do not know it yet; otherwise as for any write.
+    /// The edit is rejected, or some nodes do not support it yet; otherwise as for any write.
     pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<u64> {
         self.prepare(caller, &mut edit).await?;
         self.commit(caller, edit).await
     }
 
-    /// Refuses what [`Proposals::edit`] would refuse of opening or revising a proposal, without an effect. Returns the warnings
-    /// that the proposal would have.
+    /// Dry run of [`Proposals::edit`] for opening or revising a proposal. Returns the warnings that the proposal would
+    /// have.
     ///
     /// # Errors
     /// Those of [`Proposals::edit`].
@@ -84,14 +84,14 @@ impl Proposals {
     }
 
     async fn prepare(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
-        // An open area does not ask who the client is.
+        // An area without authentication does not identify the client.
         if caller.address.is_some() && self.access.guards(Area::Access) && !self.access.guards(caller.area) {
             return Err(Error::Invalid(
                 "proposals require a login: send this request to the corresponding path under /v3/console"
                     .to_owned(),
             ));
         }
-        // A change that does not say what it was made from was made from what is published now.
+        // A change without a base version is based on the currently published version.
         for step in change
             .steps
             .iter_mut()
@@ -117,7 +117,7 @@ impl Proposals {
             return self.prepare_new(caller, &mut change.edit, proposed).await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
-            // The permissions were checked for the texts of this revision.
+            // The permissions were checked for the contents of this revision.
             known.check(change.edit.of().1).map_err(refused)?;
         }
         match &mut change.edit {
@@ -167,7 +167,8 @@ impl Proposals {
         known.map_or(Ok(()), |known| permit(&self.access, caller, known, of_known))
     }
 
-    /// No single user, and no number of readers, can use up the comments of those who decide.
+    /// Limits comments, so that neither a single user nor read-only users together can exhaust the quota that approvers
+    /// need.
     fn check_comment(&self, caller: &Caller, known: &Proposal) -> Result<()> {
         let own = known
             .comments
@@ -225,7 +226,7 @@ impl Proposals {
         }
     }
 
-    /// Refuses a time for the proposal `id` that is known not to work.
+    /// Rejects a scheduled time for the proposal `id` that is known to fail.
     async fn prepare_time(
         &self,
         caller: &Caller,
@@ -255,7 +256,7 @@ impl Proposals {
                  published",
                 other.id
             ))),
-            // Each version comes with a list of all versions, which would lack the other one.
+            // Each version includes a list of all versions, from which the other one would be missing.
             Some(other)
                 if other
                     .configs
@@ -276,7 +277,8 @@ impl Proposals {
         }
     }
 
-    /// Checks what may have changed since a proposal was opened, and `state` does not know. Returns whether it only removes.
+    /// Checks conditions that may have changed since a proposal was opened and that `state` does not know. Returns
+    /// whether the proposal only removes.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
         self.check_owner(caller, &proposal.configs)?;
         if let Some(wanted) = &proposal.rules {
@@ -314,7 +316,7 @@ impl Proposals {
                 "at most {RULES_MAX} rules can be set per request"
             )));
         }
-        // Otherwise nobody could ever change the configs, or the rule.
+        // Otherwise neither the configs nor the rule could ever be changed.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
             return Err(Error::Invalid(format!(
                 "a rule can require at most {APPROVALS_MAX} approvals"

@@ -1,13 +1,13 @@
-//! Questions between nodes for operators: which clients are connected to a node, which of them listen to a config or
-//! subscribe to a service, and how busy the node is.
+//! Peer queries for operator views: which clients are connected to a node, which of them listen to a config or
+//! subscribe to a service, and the load of the node.
 //!
-//! Most information for operators is the same on every node. Connections, and what belongs to them, are known only to
-//! their own node. The node that receives the request therefore asks all other members at the same time, each over a
-//! separate connection to its peer port ([`Call::Ask`]). A member that does not answer within `WITHIN` is left out, and
-//! the answer says so if the API allows it.
+//! Most information for operators is the same on every node, but connections and their state are known only to their
+//! own node. The node that receives the request therefore queries all other members concurrently, each over a separate
+//! connection to its peer port ([`Call::Ask`]). A member that does not respond within `WITHIN` is omitted, and the
+//! response says so if the API allows it.
 //!
-//! Questions and answers are the types below as JSON. Unknown fields are ignored and unknown questions are refused, so
-//! nodes of different versions can talk to each other.
+//! Queries and responses are the types below, encoded as JSON. Unknown fields are ignored and unknown queries are
+//! rejected, so nodes of different versions are compatible.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -24,19 +24,19 @@ use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::shutdown::Shutdown;
 
-/// Time limit for connecting to a member, and again for its answer. A question that the member passes on to its clients
-/// has a shorter limit (`grpc`).
+/// Timeout for connecting to a member, and separately for its response. A query that the member forwards to its clients
+/// has a shorter timeout (`grpc`).
 const WITHIN: Duration = Duration::from_secs(4);
 
-/// A question to another node.
+/// A query to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Question {
-    /// How busy is the node? The answer is a [`Load`](super::cluster::nodes::Load).
+    /// The load of the node. Returns a [`Load`](super::cluster::nodes::Load).
     Load {},
-    /// Which clients subscribe to a service? The answer is [`Watchers`](super::naming::subscribers::Watchers).
+    /// The subscribers of a service. Returns [`Watchers`](super::naming::subscribers::Watchers).
     Subscribers {
-        /// Id of the namespace.
+        /// ID of the namespace.
         namespace: String,
         /// Group of the service.
         group: String,
@@ -45,140 +45,138 @@ pub(super) enum Question {
         /// Maximum number of subscribers to return, sorted by address. The total number is returned as well.
         first: usize,
     },
-    /// Which clients listen to a config? The answer is a map from addresses to MD5s.
+    /// The listeners of a config. Returns a map from addresses to MD5s.
     Listeners {
-        /// Id of the namespace.
+        /// ID of the namespace.
         namespace: String,
         /// Group of the config.
         group: String,
-        /// Data id of the config.
+        /// Data ID of the config.
         data_id: String,
     },
-    /// Which clients listen to a config, and which of them have the newest version? The answer is an `Arrival`.
+    /// The listeners of a config, and which of them have the latest version. Returns an `Arrival`.
     Arrival {
-        /// Id of the namespace.
+        /// ID of the namespace.
         namespace: String,
         /// Group of the config.
         group: String,
-        /// Data id of the config.
+        /// Data ID of the config.
         data_id: String,
-        /// MD5s of the newest versions, by the name of the variant; empty for the formal version.
+        /// MD5s of the latest versions, by gray name. The stable version has an empty name.
         newest: BTreeMap<String, String>,
     },
-    /// Notifies the clients that listen to a config and do not have the newest version once more. The answer is their
-    /// number.
+    /// Notifies the listeners of a config that do not have the latest version again. Returns their number.
     NotifyLate {
-        /// Id of the namespace.
+        /// ID of the namespace.
         namespace: String,
         /// Group of the config.
         group: String,
-        /// Data id of the config.
+        /// Data ID of the config.
         data_id: String,
     },
-    /// What do lists say about these services? The answer is a list of [`Note`](super::naming::notes::Note)s.
+    /// Statistics of these services. Returns a list of [`Note`](super::naming::notes::Note)s.
     ServiceNotes(Vec<NamedService>),
-    /// What do these clients subscribe and listen to? The answer is [`Links`](super::neighbours::Links).
+    /// The services and configs that these clients use. Returns [`Links`](super::neighbours::Links).
     Links(LinksWanted),
-    /// Which clients would see a variant of a config? The answer is a `Reach`.
+    /// The clients that would see a gray version of a config. Returns a `Reach`.
     Reach {
-        /// Id of the namespace.
+        /// ID of the namespace.
         namespace: String,
         /// Group of the config.
         group: String,
-        /// Data id of the config.
+        /// Data ID of the config.
         data_id: String,
         /// Kind of the rule.
         kind: String,
         /// The rule.
         expression: String,
     },
-    /// Which configs do clients with an address listen to? The answer is a list.
+    /// The configs that the clients at an address listen to. Returns a list.
     Listened {
         /// The address.
         ip: String,
     },
-    /// Which metrics do the clients with an address report? The answer is a map.
+    /// The metrics that the clients at an address report. Returns a map.
     ClientMetrics(Metered),
-    /// Asks the node to keep this number of clients and to send the others to another node. The answer is the number of
-    /// clients sent away.
+    /// Asks the node to keep this number of clients and to redirect the others to another node. Returns the number of
+    /// redirected clients.
     KeepClients {
         /// Number of clients to keep.
         keep: usize,
         /// `ip:port` of the node for the others. Without it, each client chooses a node.
         to: Option<String>,
     },
-    /// Digests of the state after these log entries. The answer is [`Points`](super::cluster::agreement::Points).
+    /// Digests of the state after these log entries. Returns [`Points`](super::cluster::agreement::Points).
     Points {
         /// Indices of the entries.
         at: Vec<u64>,
     },
-    /// Which requests would be rejected if logins were required? The answer is a list.
+    /// The requests that would be rejected if logins were required. Returns a list.
     Observed {},
-    /// Which clients have sent the most requests? The answer is a list.
+    /// The clients that have sent the most requests. Returns a list.
     Busiest {},
-    /// Which logins were there, successful or not? The answer is a list.
+    /// Successful and failed logins. Returns a list.
     Logins {},
-    /// When have these users last logged in? The answer is a map from users to times, ms since 1970.
+    /// The last logins of these users. Returns a map from users to Unix times in milliseconds.
     LastLogins {
         /// Names of the users.
         users: Vec<String>,
     },
-    /// Which accounts of the company could not log in, because another user has their name? The answer is a list.
+    /// External accounts that could not log in because another user has their name. Returns a list.
     Strangers {},
-    /// What is the state of the member? The answer is a [`MemberState`](super::cluster::members::MemberState).
+    /// The state of the member. Returns a [`MemberState`](super::cluster::members::MemberState).
     Member {},
-    /// At which addresses do clients reach the members? The answer is a list.
+    /// The client-facing addresses of the members. Returns a list.
     ClientAddresses {},
-    /// How busy was the node? The answer is a list of [`Point`](super::cluster::trends::Point)s.
+    /// The load history of the node. Returns a list of [`Point`](super::cluster::trends::Point)s.
     Trends {
         /// If true, the last day, otherwise the last hour.
         day: bool,
     },
-    /// What does the node know about the health of instances? The answer is a list of
-    /// [`HealthReport`](super::naming::health::HealthReport)s in the same order.
+    /// Health details of instances. Returns a list of [`HealthReport`](super::naming::health::HealthReport)s in the
+    /// same order.
     Health {
         /// The instances.
         instances: Vec<InstanceName>,
     },
-    /// What does a client of the registry subscribe to? The answer is a
-    /// [`ClientOfNode`](super::naming::clients::ClientOfNode), or null if it is not a client of this node.
+    /// The subscriptions of a naming client. Returns a [`ClientOfNode`](super::naming::clients::ClientOfNode), or null
+    /// if the client is not connected to the node.
     RegistryClient {
-        /// Id of the client.
+        /// ID of the client.
         id: String,
     },
-    /// Notes that logins to the console have ended: each with its number, and the time at which its last token expires,
-    /// seconds since the epoch. The answer is null.
+    /// Records console logouts, each with its session number and the expiry of its last token as Unix time in seconds.
+    /// Returns null.
     EndLogins {
-        /// The logins.
+        /// The sessions that were logged out.
         logins: Vec<(u64, u64)>,
     },
-    /// Which logins to the console have ended? The answer is a list as in [`Question::EndLogins`].
+    /// The console sessions that were logged out. Returns a list as in [`Question::EndLogins`].
     EndedLogins {},
-    /// Removes a service from the list of lost ones. The answer is null.
+    /// Dismisses a lost service. Returns null.
     DismissLost(NamedService),
-    /// Removes the instances that the node keeps because their proxy has failed. The answer is their number.
+    /// Removes the instances that the node keeps because their proxy has failed. Returns their number.
     DropKept {},
-    /// Which connections have ended around a time? The answer is a list.
+    /// The connections that closed around a given time. Returns a list.
     Departed {
-        /// The time, ms since 1970.
+        /// The time, as Unix time in milliseconds.
         at_ms: i64,
-        /// Those that had registered an instance of this service.
+        /// Selects the connections that had registered an instance of this service.
         service: Option<NamedService>,
-        /// Without a service: those with this address that listened to configs.
+        /// Without a service, selects the connections from this address that listened to configs.
         ip: String,
     },
-    /// Which messages has the node sent to the webhook with this id? The answer is a list.
+    /// The deliveries of the node to the webhook with this ID. Returns a list.
     Deliveries(String),
-    /// What is wrong that only this node knows? The answer is a set of troubles, for webhooks.
+    /// Problems that only the node knows about. Returns a set of alerts, for webhooks.
     Troubles {},
-    /// Which import has the node carried out, or is it carrying out? The answer is a
-    /// [`JobStatus`](super::imports::JobStatus), or null.
+    /// The running or latest import job of the node. Returns a [`JobStatus`](super::imports::JobStatus), or null.
     ImportJob {},
-    /// Cancels the import that the node carries out. The answer says whether there was one.
+    /// Cancels the running import of the node. Returns whether there was one.
     CancelImport {},
-    /// Which clients are connected over gRPC? The answer is a list.
+    /// The clients that are connected over gRPC. Returns a list.
     Clients {
-        /// Text that the client's address, application, version or id must contain.
+        /// Substring that the client's address, application, version or ID must contain.
         part: String,
         /// Maximum number of clients; older nodes do not send it.
         #[serde(default)]
@@ -186,11 +184,11 @@ pub(super) enum Question {
     },
 }
 
-/// Names a service in a question.
+/// Identifies a service in a peer query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct NamedService {
-    /// Id of the namespace.
+    /// ID of the namespace.
     namespace: String,
     /// Group of the service.
     group: String,
@@ -212,7 +210,7 @@ impl NamedService {
     }
 }
 
-/// Names an instance in a question to another node.
+/// Identifies an instance in a peer query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct InstanceName {
@@ -256,13 +254,13 @@ impl InstanceName {
     }
 }
 
-/// Clients that a node is asked about.
+/// Selects the clients whose dependencies are queried.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct LinksWanted {
-    /// Ids of connections.
+    /// Connection IDs.
     pub(super) connections: HashSet<String>,
-    /// Addresses, of which all clients are meant.
+    /// Addresses whose clients are all included.
     pub(super) addresses: HashSet<String>,
 }
 
@@ -272,12 +270,12 @@ pub(super) struct LinksWanted {
 pub struct Metered {
     /// Address of the clients: the one that they report, or that of the connection.
     pub ip: String,
-    /// Keys of the config in question (`dataId+group+namespace`), in each spelling that a client may use. If empty,
-    /// clients report only about themselves.
+    /// Keys of the queried config (`dataId+group+namespace`), in each spelling that a client may use. If empty, clients
+    /// report only about themselves.
     pub keys: Vec<String>,
 }
 
-/// The other members, for questions.
+/// Sends queries to the other members.
 #[derive(Clone, Debug)]
 pub struct OtherNodes {
     consensus: Handle,
@@ -285,12 +283,12 @@ pub struct OtherNodes {
     discovery: Arc<Discovery>,
     /// Identity and token for calls to other nodes.
     pub(super) credentials: Credentials,
-    /// Ends questions when the server stops.
+    /// Cancels queries at shutdown.
     stopping: Shutdown,
 }
 
 impl OtherNodes {
-    /// The members that `consensus` knows. `stopping` ends questions to them.
+    /// Queries the members that `consensus` knows. `stopping` cancels pending queries.
     pub fn new(
         consensus: Handle,
         discovery: Arc<Discovery>,
@@ -305,17 +303,17 @@ impl OtherNodes {
         }
     }
 
-    /// Id of this node.
+    /// ID of this node.
     pub(super) fn own_id(&self) -> u64 {
         self.consensus.status().identity.id.0
     }
 
-    /// Ids of this node and of the members that it is connected to.
+    /// IDs of this node and of the members that it is connected to.
     pub(super) fn connected(&self) -> BTreeSet<u64> {
         self.discovery.living()
     }
 
-    /// Asks every other member and returns the answers, sorted by id; `None` for a member that did not answer.
+    /// Queries every other member and returns the responses, sorted by ID; `None` for a member that did not respond.
     pub(super) async fn ask<T>(&self, question: &Question) -> Vec<(Member, Option<T>)>
     where
         T: DeserializeOwned + Send + 'static,
@@ -381,7 +379,7 @@ impl OtherNodes {
         answers
     }
 
-    /// Answers of the other members that this node is connected to. Lost ones would only delay them.
+    /// Queries only the members that this node is connected to, because unreachable ones would delay the result.
     pub(super) async fn ask_connected<T>(&self, question: &Question) -> Vec<T>
     where
         T: DeserializeOwned + Send + 'static,
@@ -393,7 +391,7 @@ impl OtherNodes {
         answers.into_iter().filter_map(|(_, answer)| answer).collect()
     }
 
-    /// Sends a question whose answer does not matter to the other members that this node is connected to.
+    /// Sends a query to the connected members and ignores their responses.
     pub(super) async fn broadcast(&self, question: &Question) {
         let _answers: Vec<()> = self.ask_connected(question).await;
     }
@@ -407,12 +405,12 @@ pub(super) fn written(value: &impl Serialize) -> Option<Bytes> {
 async fn ask(credentials: Credentials, member: &Member, question: Bytes) -> Option<Bytes> {
     match call_member(&credentials, member, &Call::Ask(question), WITHIN).await? {
         CallReply::Answer(answer) => Some(answer),
-        // The member probably has an older version.
+        // The member probably runs an older version.
         _ => None,
     }
 }
 
-/// Calls a member over a new connection; `None` if it does not answer.
+/// Calls a member over a new connection; `None` if it does not respond.
 pub(super) async fn call_member(
     credentials: &Credentials,
     member: &Member,

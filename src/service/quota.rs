@@ -31,11 +31,11 @@ pub enum Scope {
 pub struct Quota {
     /// Maximum number of configs.
     pub quota: u32,
-    /// Maximum size of a content, bytes.
+    /// Maximum content size, in bytes.
     pub max_size: u32,
     /// Maximum number of parts of an aggregated config (Nacos 1).
     pub max_aggr_count: u32,
-    /// Maximum size of such a part, bytes (Nacos 1).
+    /// Maximum size of one part of an aggregated config, in bytes (Nacos 1).
     pub max_aggr_size: u32,
 }
 
@@ -50,7 +50,7 @@ impl Default for Quota {
     }
 }
 
-/// A change of a quota; `None` keeps the present value.
+/// A change of a quota; `None` keeps the current value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaChange {
     /// See [`Quota`].
@@ -82,7 +82,7 @@ pub struct Quotas {
 }
 
 impl Quotas {
-    /// Creates this part of the services.
+    /// Creates the quota service.
     pub fn new(shared: &Shared) -> Quotas {
         Quotas {
             state: Arc::clone(&shared.state),
@@ -90,7 +90,7 @@ impl Quotas {
         }
     }
 
-    /// The quota of a group or namespace, and its present number of configs. May visit every config.
+    /// The quota of a group or namespace, and its current number of configs. May scan every config.
     ///
     /// # Errors
     /// The stored quota cannot be read.
@@ -114,7 +114,7 @@ impl Quotas {
         Ok((self.documents.get::<Quota>(scope)?.unwrap_or_default(), usage))
     }
 
-    /// Changes a quota. One that cannot be read is replaced if all values are given.
+    /// Changes a quota. An unreadable quota is replaced if all values are given.
     ///
     /// # Errors
     /// The name is invalid, or there are too many quotas; otherwise as for any write.
@@ -129,7 +129,7 @@ impl Quotas {
             .await
     }
 
-    /// The quota to store; `None` if the default values make it needless.
+    /// The quota to store; `None` if it equals the defaults.
     fn changed(&self, seen: &Seen, wanted: QuotaChange) -> Result<Option<Quota>> {
         let or_old = |given: Option<u32>, old: fn(Quota) -> u32| match given {
             Some(given) => Ok(given),

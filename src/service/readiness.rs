@@ -1,19 +1,19 @@
-//! Decides whether this node may answer from the replicated state. Routes, gRPC, DNS, probes, `cluster status`, the
-//! console and the metrics all read the [`ReplicaState`] that is computed here.
+//! Decides whether this node may serve reads from the replicated state. Routes, gRPC, DNS, probes, `cluster status`,
+//! the console and the metrics all read the [`ReplicaState`] that is computed here.
 //!
-//! A node that starts may lack changes that were acknowledged while it was away, changes that a crash removed from its
-//! state or, as a new member, everything. That is dangerous: a client that receives "not found" deletes its own copy of
-//! a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent instances are
-//! therefore shown only after this node has caught up with a leader. If it finds no leader but has data of its own, it
-//! answers from that data after a while, because an old config is better than none. It then knows that it may be
-//! outdated ([`Readiness::is_current`]) and never answers "not found".
+//! A starting node may be missing changes that were acknowledged while it was down, changes that a crash removed from
+//! its state or, as a new member, everything. That is dangerous: a client that receives "not found" deletes its own
+//! copy of a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent
+//! instances are therefore served only after this node has caught up with a leader. If it finds no leader but has local
+//! data, it serves that data after a while, because a stale config is better than none. It then knows that it may be
+//! stale ([`Readiness::is_current`]) and never returns "not found".
 //!
-//! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients at once, and they
-//! can register and keep their instances alive. (The registry itself decides when readers may see them.) Requests for
-//! data of the log wait briefly in the meantime, since a leader is usually found soon, and are then answered with
+//! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
+//! they can register and keep their instances alive. (The registry itself decides when consumers may see them.)
+//! Meanwhile, requests for replicated data wait briefly, since a leader is usually found soon, and then fail with
 //! "starting".
 //!
-//! A running node can become stale as well, and current again. `staleness` detects both.
+//! A running node can also become stale, and recover. `staleness` detects both.
 
 pub(crate) mod staleness;
 
@@ -35,12 +35,12 @@ const ALONE_AFTER: Duration = Duration::from_secs(5);
 /// If there is a leader, the node waits as long as it makes progress, and this long after the last progress. Progress
 /// stops if its disk is full or if it cannot reach the leader.
 const STUCK_AFTER: Duration = Duration::from_secs(15);
-/// Time limit for applying entries that were known to be committed at the start. They are on the local disk, and there
+/// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
 /// are few.
 const COMMITTED_WITHIN: Duration = Duration::from_secs(30);
 /// Pause between two attempts to catch up. Each attempt itself lasts until it is certain that there is no leader.
 const RETRY: Duration = Duration::from_millis(50);
-/// Time that requests for data of the log wait for this node to catch up. SDKs wait 3 s for an answer.
+/// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
 
 const LOADING: u8 = 0;
@@ -48,10 +48,10 @@ const NAMING: u8 = 1;
 const ALONE: u8 = 2;
 const CURRENT: u8 = 3;
 
-/// How current the state of this node is.
+/// Tracks whether the state of this node is up to date.
 #[derive(Debug, Default)]
 pub struct Readiness {
-    /// Progress since the start. It never decreases.
+    /// Startup stage. It never decreases.
     stage: AtomicU8,
     /// A [`Staleness`].
     staleness: AtomicU8,
@@ -94,7 +94,7 @@ impl Readiness {
         self.stage() == CURRENT
     }
 
-    /// Whether this node may answer "not found": it has caught up, and knows of no entry that it is missing.
+    /// Whether this node may return "not found": it has caught up, and knows of no entry that it is missing.
     pub fn is_current(&self) -> bool {
         self.has_caught_up() && (self.is(Staleness::None) || self.is(Staleness::Isolated))
     }
@@ -104,7 +104,7 @@ impl Readiness {
         self.is(Staleness::Lagging) && self.stage() >= ALONE
     }
 
-    /// Refuses what a lagging node must leave to other nodes.
+    /// Rejects a request if this node is lagging, so that the client tries another node.
     ///
     /// # Errors
     /// This node is lagging.
@@ -141,10 +141,10 @@ impl Readiness {
         }
     }
 
-    /// Checks that data of the log may be shown.
+    /// Checks that replicated data may be served.
     ///
     /// # Errors
-    /// It may not be shown yet.
+    /// This node is still starting.
     pub fn check_log_readable(&self) -> Result<()> {
         if self.stage() >= ALONE {
             return Ok(());
@@ -155,7 +155,7 @@ impl Readiness {
         ))
     }
 
-    /// Waits briefly until data of the log may be shown.
+    /// Waits briefly until replicated data may be served.
     ///
     /// # Errors
     /// As [`Readiness::check_log_readable`].
@@ -181,12 +181,12 @@ impl Readiness {
         self.check_log_readable()
     }
 
-    /// This node is up to date.
+    /// Marks this node as up to date.
     pub(crate) fn set_current(&self) {
         self.rise(CURRENT);
     }
 
-    /// Clients may connect; data of the log is not available yet.
+    /// Allows clients to connect, while replicated data is not available yet.
     pub(crate) fn set_naming(&self) {
         self.rise(NAMING);
     }
@@ -225,7 +225,7 @@ impl Readiness {
                     Some(_) => "no updates received from the leader",
                 };
                 tracing::warn!("{why}; serving clients the data that this node knows to be committed");
-                // An error means that the node is stopping, and then nobody is answered.
+                // An error means that the node is stopping, in which case no requests are served.
                 let _stopping = consensus
                     .wait_applied(committed, clock::now() + COMMITTED_WITHIN)
                     .await;

@@ -1,14 +1,15 @@
-//! The one way for every change of configs, variants, MCP servers, agents, prompts and skills.
+//! The release pipeline, through which every change of configs, gray versions, MCP servers, agents, prompts and skills
+//! passes.
 //!
-//! | Station | What it does |
+//! | Stage | Purpose |
 //! |---|---|
-//! | plan | a topic turns a request into a [`Release`], without an effect |
-//! | permit | asks the permission for everything that it writes |
-//! | check | its size, the owner of the namespace, the syntax of its texts |
-//! | route | now, in an emergency, as a proposal, or at a given time; see [`Routing`](super::routing::Routing) |
-//! | commit | one log entry. The state checks expectations and rules when it applies the entry |
+//! | plan | a topic turns a request into a [`Release`], without side effects |
+//! | permit | checks the permission for everything that the release writes |
+//! | check | validates the size, the owner of the namespace, and the syntax of the contents |
+//! | route | immediate, emergency, proposal, or scheduled; see [`Routing`](super::routing::Routing) |
+//! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
-//! A dry run takes the same way. Instead of the commit it asks the state what it would answer.
+//! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
 mod value;
 
@@ -37,13 +38,13 @@ use engine::error::{Error, Result};
 
 /// Maximum length of the reason that the history keeps with each change, in characters.
 const REASON_MAX: usize = 1_024;
-/// Number of the newest audit rows among which a release must have one, if somebody goes on with it.
+/// Number of recent audit rows in which a release must appear for a caller to add to it.
 const RECENT_ROWS: usize = 100_000;
 
-/// Takes releases through their stations.
+/// Runs releases through the pipeline.
 #[derive(Debug)]
 pub struct Releases {
-    /// What namespaces do with syntax errors.
+    /// The syntax rules of the namespaces.
     pub syntax: Checks,
     /// Memory that this node may use; 0 if it is not known.
     memory_bytes: usize,
@@ -53,25 +54,25 @@ pub struct Releases {
     proposals: Arc<Proposals>,
 }
 
-/// What has become of a release.
+/// The result of a release.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Released {
-    /// Id of the release, if it is committed and the caller has asked for it. Needs feature level 4.
+    /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
     pub release: Option<u64>,
-    /// Number of the proposal that it has become.
+    /// Number of the proposal that was created from the release.
     pub proposal: Option<u64>,
-    /// Numbers of further proposals. Each prompt and skill needs one of its own.
+    /// Numbers of additional proposals. Each prompt and skill needs its own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub more_proposals: Vec<u64>,
-    /// True if nothing was changed, because the caller only wanted to know the answer.
+    /// True if this was a dry run, so nothing was changed.
     pub is_dry_run: bool,
-    /// Syntax errors that did not stop it, and what stands in the way of its proposal.
+    /// Syntax errors that did not block the release, and problems that would block its proposal.
     pub warnings: Vec<String>,
 }
 
 impl Released {
-    /// Adds what has become of a further part.
+    /// Merges the result of another part of the release.
     pub fn add(&mut self, part: Released) {
         self.release = self.release.or(part.release);
         match self.proposal {
@@ -84,7 +85,7 @@ impl Released {
 }
 
 impl Releases {
-    /// Creates this part of the services.
+    /// Creates the release service.
     pub fn new(shared: &Shared, access: Arc<Access>, proposals: Arc<Proposals>) -> Releases {
         Releases {
             log: shared.log.clone(),
@@ -96,7 +97,7 @@ impl Releases {
         }
     }
 
-    /// Makes all changes of a release or none of them, by the route that the caller asks for.
+    /// Executes a release atomically, using the route that the caller requested.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
@@ -126,15 +127,15 @@ impl Releases {
         Ok(released)
     }
 
-    /// Whether every node of the cluster knows the routes of releases.
+    /// Whether every node of the cluster supports release routes.
     pub fn are_known_to_all_nodes(&self) -> bool {
         self.state.feature_level() >= LEVEL_4
     }
 
-    /// Checks one permission of a caller, for what a plan reads or refers to.
+    /// Checks one permission of a caller, for a resource that a plan reads or refers to.
     ///
     /// # Errors
-    /// The caller lacks it.
+    /// The caller does not have the permission.
     pub fn allow(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
         self.access.allow(caller, &Needs::Resource(resource, action))
     }
@@ -148,7 +149,7 @@ impl Releases {
         keys.try_for_each(|key| self.allow(caller, Resource::config(key), action))
     }
 
-    /// Refuses a release that would let the configs outgrow the memory of this node, which holds all of them.
+    /// Rejects a release that would make the configs exceed the memory of this node, which keeps all of them in memory.
     fn check_memory(&self, release: &Release) -> Result<()> {
         let publishes = release.steps.iter().filter_map(|step| match &step.change {
             StepChange::Publish(publish) => Some(publish),
@@ -184,14 +185,14 @@ impl Releases {
                 release.steps.len()
             )));
         }
-        // Deleting is the way to get the other site's content for a prompt or skill that differs.
+        // Deleting a prompt or skill that differs is the way to get the other site's content for it.
         if let Form::Resource(put) = &release.form
             && put.resource.is_some()
         {
             self.log.check_owned_here(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
-            // A variant from before must not hide a read-only copy for ever.
+            // A pre-existing gray version must not override a read-only copy forever.
             if !step.removes_variant() {
                 self.log.check_owned_here(caller, &step.key().namespace_id())?;
             }
@@ -212,7 +213,7 @@ impl Releases {
         Ok(())
     }
 
-    /// Returns the id of the release, if the caller has asked for it.
+    /// Returns the ID of the release, if the caller requested it.
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
         let names = Names::of(&release);
         let command = release.into_command();
@@ -235,7 +236,8 @@ impl Releases {
         }
     }
 
-    /// Only its author may add to a release. An undo takes back all of it, and needs the permissions for all of it.
+    /// Only its author may add to a release, because an undo reverts the entire release and needs the permissions for
+    /// all of it.
     async fn check_own(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
         let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
@@ -274,7 +276,7 @@ impl Releases {
     }
 }
 
-/// The change of proposals that a release becomes.
+/// Converts a release into a proposal edit.
 fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalEdit {
     let time = proposing.at_ms.map(|at_ms| Time {
         at_ms,
@@ -304,7 +306,7 @@ fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalE
     }
 }
 
-/// Gives the steps the caller's reason. A proposal has one reason for all of its steps; that one is returned.
+/// Sets the caller's reason on the steps. A proposal has one reason for all of its steps, which is returned.
 fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
     let reason = &caller.routing.reason;
     if caller.routing.proposal.is_some() {
@@ -336,7 +338,8 @@ fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
     Ok(String::new())
 }
 
-/// What a refusal of the state is about. The release itself is in the log by then.
+/// The names needed to describe a rejection by the state machine. The release itself has been moved into the log by
+/// then.
 struct Names {
     steps: Vec<ConfigKey>,
     resource: String,

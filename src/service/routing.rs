@@ -6,28 +6,28 @@ use tokio::sync::Mutex;
 
 use domain::access::Action;
 
-/// The route of a release. The default is at once, as the SDKs publish.
+/// The route of a release. The default is to commit immediately, as for an SDK publish.
 #[derive(Clone, Debug, Default)]
 pub struct Routing {
-    /// The reason, for the history and for those who approve.
+    /// The reason, for the history and for approvers.
     pub reason: String,
-    /// Why the release cannot wait for approvals; empty: there is no emergency.
+    /// Why the release cannot wait for approvals; empty if it is not an emergency.
     pub emergency: String,
     /// Set if the release becomes a proposal instead of being committed now.
     pub proposal: Option<Proposing>,
     /// If true, nothing is changed, and the result says what would happen.
     pub is_dry_run: bool,
-    /// Set if the caller wants to know the id of its release, or makes one of several log entries.
+    /// Set if the caller needs the ID of its release, or if the release spans several log entries.
     pub series: Option<Series>,
 }
 
 impl Routing {
-    /// Whether a release that succeeds has taken effect.
+    /// Whether a successful release takes effect immediately.
     pub fn is_now(&self) -> bool {
         self.proposal.is_none() && !self.is_dry_run
     }
 
-    /// Whoever may read something may propose to change it. Every other route needs the permission to write.
+    /// The permission that the route requires: read for an unscheduled proposal, and write for every other route.
     pub fn action(&self) -> Action {
         match self.proposal {
             Some(Proposing { at_ms: None, .. }) => Action::Read,
@@ -36,16 +36,16 @@ impl Routing {
     }
 }
 
-/// The proposal that a release becomes.
+/// Options for a release that becomes a proposal.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Proposing {
-    /// When it is published by itself, ms since 1970; `None`: when somebody does it.
+    /// Scheduled publish time, as Unix time in milliseconds; `None` for manual publishing.
     pub at_ms: Option<i64>,
-    /// The open proposal that gets these changes; `None`: a new one.
+    /// The open proposal to revise with these changes; `None` to open a new one.
     pub replaces: Option<Revision>,
 }
 
-/// A proposal as somebody has seen it.
+/// The revision of a proposal that the caller has seen.
 #[derive(Clone, Copy, Debug)]
 pub struct Revision {
     /// Number of the proposal.
@@ -54,21 +54,21 @@ pub struct Revision {
     pub revision: u64,
 }
 
-/// Releases that share one id, the log index of the first. It is `None` until that one is committed.
+/// Releases that share one ID, the log index of the first. The ID is `None` until that one is committed.
 #[derive(Clone, Debug, Default)]
 pub struct Series {
     pub(super) id: Arc<Mutex<Option<u64>>>,
-    /// The id that the caller has named.
+    /// The ID that the caller has specified.
     pub(super) claimed: Option<u64>,
 }
 
 impl Series {
-    /// The id, once the first release is committed.
+    /// The ID, once the first release is committed.
     pub async fn id(&self) -> Option<u64> {
         *self.id.lock().await
     }
 
-    /// Goes on with the release that has this id, or begins one.
+    /// Continues the release with this ID, or starts a new one.
     pub fn of(id: Option<u64>) -> Series {
         Series {
             id: Arc::new(Mutex::new(id)),

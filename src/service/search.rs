@@ -1,4 +1,4 @@
-//! Texts that people type to find something. Capital and small letters are the same.
+//! Case-insensitive search patterns entered by users.
 
 use std::ops::Range;
 
@@ -6,10 +6,10 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use engine::error::{Error, Result};
 
-/// Maximum size of a compiled search text. Texts of some thousand characters fit.
+/// Maximum size of a compiled search pattern. Patterns of a few thousand characters fit.
 const COMPILED_BYTES_MAX: usize = 4 << 20;
 
-/// A search text. `*` stands for any text.
+/// A search pattern, with `*` as a wildcard.
 #[derive(Clone, Debug, Default)]
 pub struct SearchText {
     /// `None`: everything matches.
@@ -17,10 +17,10 @@ pub struct SearchText {
 }
 
 impl SearchText {
-    /// Finds whatever contains the text. A blank text finds everything.
+    /// Creates a substring search. A blank pattern matches everything.
     ///
     /// # Errors
-    /// The text is too long.
+    /// The pattern is too long.
     pub fn part(text: &str) -> Result<SearchText> {
         let text = text.trim_matches('*');
         if text.trim().is_empty() {
@@ -29,10 +29,10 @@ impl SearchText {
         compile(&wild(text))
     }
 
-    /// Finds whatever equals the text as a whole. A blank text finds everything.
+    /// Creates a search that must match the entire text. A blank pattern matches everything.
     ///
     /// # Errors
-    /// The text is too long.
+    /// The pattern is too long.
     pub fn whole(text: &str) -> Result<SearchText> {
         if text.trim().is_empty() {
             return Ok(SearchText { expression: None });
@@ -40,25 +40,25 @@ impl SearchText {
         compile(&format!(r"\A{}\z", wild(text)))
     }
 
-    /// True if the text is blank, so that everything matches.
+    /// True if the pattern is blank, so that everything matches.
     pub fn is_blank(&self) -> bool {
         self.expression.is_none()
     }
 
-    /// True if the text finds this one.
+    /// True if the pattern matches `text`.
     pub fn finds(&self, text: impl AsRef<[u8]>) -> bool {
         let expression = self.expression.as_ref();
         expression.is_none_or(|expression| expression.is_match(text.as_ref()))
     }
 
-    /// The first match in a text; `None` also if everything matches.
+    /// The first match in `text`; `None` if there is none or the pattern is blank.
     pub fn first_in(&self, text: &str) -> Option<Range<usize>> {
         let found = self.expression.as_ref()?.find(text.as_bytes())?;
         Some(found.range())
     }
 }
 
-/// The text as an expression. The shortest match is wanted, because its line is shown.
+/// Converts the pattern to a regular expression. It prefers the shortest match, because the matching line is displayed.
 fn wild(text: &str) -> String {
     text.split('*')
         .map(regex::escape)

@@ -1,4 +1,4 @@
-//! All topics together, as adapters get them.
+//! All services together, as the adapters receive them.
 
 use std::sync::Arc;
 
@@ -19,13 +19,13 @@ pub struct Services {
     pub ai: ai::AiRegistry,
     /// Clients that are connected to this node.
     pub clients: Arc<clients::Clients>,
-    /// Members, and what they know of each other.
+    /// Cluster members and their state.
     pub cluster: Arc<cluster::Cluster>,
-    /// Configs, and who listens to them.
+    /// Configs and their listeners.
     pub configs: Arc<config::Configs>,
     /// Distributed locks.
     pub locks: locks::Locks,
-    /// Imports, and following another registry.
+    /// Imports, and sync with a remote registry.
     pub migration: Migration,
     /// Namespaces.
     pub namespaces: namespace::Namespaces,
@@ -35,20 +35,20 @@ pub struct Services {
     pub node: Arc<ThisNode>,
     /// Backups, metrics and webhooks.
     pub operation: Operation,
-    /// Changes of configs that others look at first.
+    /// Config changes that are reviewed before they are published.
     pub proposals: Arc<proposals::Proposals>,
 }
 
-/// The ways to move from another registry.
+/// Services for migrating from another registry.
 #[derive(Debug)]
 pub struct Migration {
-    /// Another registry that this cluster follows.
+    /// Sync with a remote registry.
     pub follow: Arc<follow::Follow>,
-    /// The parts that the follower reads and writes.
+    /// The services that the sync reads and writes.
     pub follower: Arc<follow::FollowerParts>,
-    /// Imports that this node carries out by itself.
+    /// Server-side import jobs.
     pub imports: imports::Jobs,
-    /// Writes what an import brings.
+    /// Writes imported items.
     pub importer: Arc<imports::Importer>,
 }
 
@@ -57,7 +57,7 @@ pub struct Migration {
 pub struct Naming {
     /// Names of services in DNS; `None` if this node has no DNS port.
     pub dns: Option<dns::Dns>,
-    /// Why instances fail.
+    /// Health details of instances.
     pub health: naming::health::HealthReports,
     /// Instances behind proxies.
     pub proxied: Arc<naming::proxied::Proxied>,
@@ -67,12 +67,12 @@ pub struct Naming {
     pub subscribers: Arc<naming::subscribers::Subscribers>,
 }
 
-/// What operators need to keep a node running.
+/// Operational services of a node.
 #[derive(Debug)]
 pub struct Operation {
     /// Backups of this node.
     pub backups: Arc<backup::Backups>,
-    /// Counters of requests.
+    /// Request counters.
     pub metrics: Arc<Metrics>,
     /// Systems that are notified of changes.
     pub webhooks: Arc<webhooks::Webhooks>,

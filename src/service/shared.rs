@@ -1,4 +1,4 @@
-//! The parts that most topics are built from.
+//! The handles from which most services are built.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::wall_clock::WallClock;
 use domain::state::Reader;
 use engine::shutdown::Shutdown;
 
-/// What most parts of the services need.
+/// Dependencies that most services share.
 #[derive(Clone, Debug)]
 pub struct Shared {
     /// For writes and linearizable reads.
@@ -20,16 +20,16 @@ pub struct Shared {
     pub state: Arc<Reader>,
     /// Names and addresses of this node.
     pub node: Arc<ThisNode>,
-    /// For questions to other nodes.
+    /// For peer queries.
     pub others: OtherNodes,
-    /// Counters of requests.
+    /// Request counters.
     pub metrics: Arc<Metrics>,
-    /// Whether data of the log may be shown.
+    /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// For actions that are due by the wall clock.
+    /// For actions that are scheduled by the wall clock.
     pub clock: Arc<WallClock>,
     /// Memory that this node may use; 0 if it is not known.
     pub memory_bytes: usize,
-    /// Signalled when clients must leave; waiting requests are then answered at once.
+    /// Signalled when clients must disconnect; waiting requests then complete immediately.
     pub stopping: Shutdown,
 }

@@ -1,4 +1,4 @@
-//! What this node says about itself to load balancers and consoles.
+//! The status that this node reports to load balancers and consoles.
 
 use serde_json::{Map, Value, json};
 
@@ -9,11 +9,12 @@ use engine::discovery;
 /// The kind of a readiness probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probe {
-    /// Should new clients come to this node?
+    /// Checks whether this node should receive new clients.
     LoadBalancer,
-    /// The same for Kubernetes. It sends clients only to pods that are ready, so this does not wait for them to register.
+    /// The load balancer check for Kubernetes, which sends clients only to ready pods, so this does not wait for
+    /// clients to register.
     Pod,
-    /// Is this node ready, and does it need no attention?
+    /// Checks that this node is ready and needs no operator attention.
     Health,
 }
 
@@ -25,11 +26,11 @@ impl Services {
         self.cluster.http_address_of(id).await
     }
 
-    /// Answers a probe. After a restart of all nodes, reads of the service registry are refused for up to 15 s longer than
-    /// others, until clients have registered again.
+    /// Evaluates a probe. After a restart of all nodes, reads of the service registry are rejected for up to 15 s
+    /// longer than other reads, until clients have registered again.
     ///
     /// # Errors
-    /// The reason why the probe fails, as a sentence for operators.
+    /// A message for operators that explains why the probe fails.
     pub fn ready(&self, probe: Probe) -> Result<(), String> {
         match probe {
             Probe::Health => self.cluster.health()?,
@@ -46,7 +47,7 @@ impl Services {
             .map_err(|error| format!("the service registry is not ready yet: {error}"))
     }
 
-    /// The answer of `/v1/console/server/state`: a flat map of texts or null, as recorded from Nacos 2.5.1.
+    /// The response of `/v1/console/server/state`: a flat map of strings or null, as recorded from Nacos 2.5.1.
     pub fn server_state(&self) -> Map<String, Value> {
         let members = self
             .cluster

@@ -1,4 +1,4 @@
-//! The syntax check: which namespaces want it, and what it does to a publish.
+//! Syntax checking of config content: the per-namespace rules, and their effect on a publish.
 
 use std::sync::Arc;
 
@@ -16,13 +16,13 @@ use domain::state::{LEVEL_3, Reader};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
-/// Texts that may be checked at the same time in this process. Each takes several times its size in memory; others wait.
+/// Limits concurrent syntax checks in this process. Each uses several times the content size in memory.
 static AT_ONCE: Semaphore = Semaphore::const_new(2);
 
-/// Clients encrypt the contents of configs whose data ids begin so.
+/// Data ID prefix of configs whose content is encrypted by clients.
 const ENCRYPTED: &str = "cipher-";
 
-/// The syntax rules of the namespaces, and the check of a text against them.
+/// The syntax rules of the namespaces, and the validation of content against them.
 #[derive(Clone, Debug)]
 pub struct Checks {
     log: ReplicatedLog,
@@ -32,7 +32,7 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Creates this part of the services.
+    /// Creates the syntax checker.
     pub fn new(shared: &Shared) -> Checks {
         Checks {
             log: shared.log.clone(),
@@ -50,10 +50,10 @@ impl Checks {
         Ok(self.documents.get::<Rules>(namespace)?.unwrap_or_default())
     }
 
-    /// Replaces the rules of a namespace, also those that cannot be read.
+    /// Replaces the rules of a namespace, even if the stored ones cannot be read.
     ///
     /// # Errors
-    /// There are too many patterns, or some nodes cannot check yet; otherwise as for any write.
+    /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
         self.log.needs_level(LEVEL_3, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
@@ -68,13 +68,14 @@ impl Checks {
             .await
     }
 
-    /// Checks a text as its namespace wants it. `is_copy`: applications elsewhere read this text already.
+    /// Checks content according to the rules of its namespace. `is_copy` means that applications elsewhere already use
+    /// this content.
     ///
-    /// The result is a warning for the publisher, which may quote the text. Only the place of the error is added to the
-    /// message of the change, because the audit log and webhooks get that message.
+    /// Returns a warning for the publisher, which may quote the content. Only the position of the error is added to the
+    /// change message, because that message is sent to the audit log and webhooks.
     ///
     /// # Errors
-    /// The text has a syntax error and is refused, or the rules cannot be read. Nothing was done.
+    /// The content is rejected because of a syntax error, or the rules cannot be read. Nothing was done.
     pub(super) async fn check_syntax(&self, publish: &mut Publish, is_copy: bool) -> Result<Option<String>> {
         let Some((format, mode)) = self.wanted_check(publish)? else {
             return Ok(None);
@@ -83,7 +84,7 @@ impl Checks {
         let content = publish.content.clone();
         let checked = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            // Contents are UTF-8; they were made from text.
+            // Contents are UTF-8, because they were created from strings.
             syntax::check(format, &String::from_utf8_lossy(&content))
         });
         let checked = checked
@@ -102,7 +103,7 @@ impl Checks {
         Ok(Some(warning))
     }
 
-    /// The format by which a text must be checked, and what happens if it has an error. `None`: it is not checked.
+    /// The format to check the content against, and the action on an error. `None` if the content is not checked.
     fn wanted_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
         let key = &publish.key;
         let is_encrypted = key.data_id().starts_with(ENCRYPTED) || !publish.encrypted_data_key.is_empty();
@@ -115,13 +116,14 @@ impl Checks {
         }
         let is_variant = publish.variant != Variant::Formal;
         let formal = is_variant.then(|| self.state.get(key)).flatten();
-        // Whoever encrypts a config also encrypts its variants.
+        // A client that encrypts a config also encrypts its gray versions.
         let is_variant_encrypted =
             formal.is_some_and(|formal| !formal.attributes.encrypted_data_key.is_empty());
         Ok((!is_variant_encrypted).then_some((format, mode)))
     }
 
-    /// Whether the config has or had this text. Then somebody goes back to it, or changes only its description.
+    /// Whether the config has or had this content, in which case the publish is a rollback or changes only the
+    /// description.
     async fn had_text(&self, publish: &Publish) -> Result<bool> {
         let (key, md5) = (publish.key.clone(), publish.md5);
         if self.state.get(&key).is_some_and(|entry| entry.md5 == md5) {

@@ -1,4 +1,4 @@
-//! Takes back a release: what it has done to configs, variants and the AI registry.
+//! Reverts a release: its changes to configs, gray versions and the AI registry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use domain::model::NamespaceId;
 use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
 
-/// The releases to take back.
+/// The releases to revert.
 #[derive(Clone, Debug)]
 pub enum Target {
-    /// Those with these ids.
+    /// The releases with these IDs.
     Ids(BTreeSet<u64>),
-    /// The last one with this reason.
+    /// The latest release with this reason.
     Reason(String),
 }
 
@@ -26,22 +26,22 @@ pub enum Target {
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Undone {
-    /// Ids of the releases that are taken back.
+    /// IDs of the reverted releases.
     undoes: BTreeSet<u64>,
     changes: Vec<TakenBack>,
-    /// Number of log entries. With more than one, clients do not get all changes at the same moment.
+    /// Number of log entries. With more than one, the undo is not atomic.
     entries: usize,
     #[serde(flatten)]
     released: Released,
 }
 
 impl Services {
-    /// Takes back a release, in one namespace or in all, by the route that the caller asks for. `None` if the history has
-    /// no such release. Changes below feature level 4 belong to none.
+    /// Reverts a release, in one namespace or in all, using the route that the caller requested. `None` if the history
+    /// has no such release. Changes made below feature level 4 belong to no release.
     ///
     /// # Errors
-    /// As [`Releases::make`](super::release::Releases::make). Of an undo that needs several log entries, the first ones may be
-    /// committed; it can be repeated.
+    /// As [`Releases::make`](super::release::Releases::make). If an undo needs several log entries, the first ones may
+    /// have been committed; it can be retried.
     pub async fn undo(
         self: &Arc<Self>,
         caller: &Caller,
@@ -65,7 +65,7 @@ impl Services {
             caller.routing.reason = format!("undo: release {oldest}");
         }
         if parts.len() > 1 && !caller.routing.is_dry_run {
-            // So that it does not end halfway for a permission or a rule.
+            // Do a dry run first, so that a permission or a rule does not stop the undo halfway.
             let mut asking = caller.clone();
             asking.routing.is_dry_run = true;
             for part in &parts {
@@ -93,7 +93,7 @@ impl Services {
                     .last_with_reason(caller, namespace, &reason, of_resources)?
             }
         };
-        // Older changes have the id 0.
+        // Older changes have the ID 0.
         if ids.first().is_none_or(|oldest| *oldest == 0) {
             return Ok(Default::default());
         }

@@ -1,8 +1,8 @@
 //! The wall clock of this node, checked against the clocks of the other members and against the monotonic clock.
 //!
-//! Everything irreversible that is due by the wall clock takes its time from here. Each member's clock is read once a
-//! second and extrapolated with the monotonic clock. So a jump of the local clock is noticed by the very reading that
-//! would act on it.
+//! Every irreversible action that is scheduled by the wall clock takes its time from here. Each member's clock is read
+//! once a second and extrapolated with the monotonic clock, so a jump of the local clock is detected by the same
+//! reading that would act on it.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -21,7 +21,7 @@ const TOLERANCE_MS: u64 = 60_000;
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
 /// Time for which a node waits for a majority before it acts on its own clock.
 const MAJORITY_WITHIN: Duration = Duration::from_secs(5);
-/// Time after a jump in which nothing expires.
+/// Period after a jump during which nothing expires.
 const SETTLING: Duration = Duration::from_secs(3_600);
 
 /// A wall clock at an instant of the local monotonic clock.
@@ -49,13 +49,13 @@ impl Reading {
 /// The result of comparing this node's clock with those of the members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// A majority of the voters agrees with it.
+    /// A majority of the voters agrees with the local clock.
     Confirmed,
-    /// Too few members have answered. Those that have agree with it.
+    /// Too few members have responded, but those that have agree with the local clock.
     Unconfirmed,
     /// A member disagrees, and no majority agrees with any clock.
     Disputed,
-    /// These voters are a majority, agree with each other, and disagree with it.
+    /// These voters form a majority, agree with each other, and disagree with the local clock.
     Wrong(Vec<NodeId>),
 }
 
@@ -78,7 +78,7 @@ pub struct WallClock {
 }
 
 impl WallClock {
-    /// No member has been asked yet.
+    /// Creates the clock without any member readings.
     pub fn new(consensus: Handle) -> WallClock {
         let here = consensus.status().identity.id;
         WallClock {
@@ -87,7 +87,7 @@ impl WallClock {
         }
     }
 
-    /// Stores the members' clocks from one round of questions.
+    /// Stores the members' clock readings from one round of peer queries.
     pub(super) fn record(&self, readings: impl Iterator<Item = (NodeId, Reading)>) {
         self.history().members.extend(readings);
     }
@@ -97,7 +97,7 @@ impl WallClock {
         self.check().verdict
     }
 
-    /// The time in ms since the epoch, unless the clock is wrong or must be compared again first.
+    /// Unix time in milliseconds, unless the clock is wrong or must be compared again first.
     pub fn trusted_ms(&self) -> Option<i64> {
         self.check().trusted_ms
     }
@@ -110,8 +110,8 @@ impl WallClock {
             .filter(|_| check.since_jump.is_none_or(|time| time >= SETTLING))
     }
 
-    /// As [`WallClock::trusted_ms`], and only if the clock has run for this time without a jump. The start counts as one,
-    /// because a wrong clock is often set while the machine boots.
+    /// Like [`WallClock::trusted_ms`], but only if the clock has run for `time` without a jump. Startup counts as a
+    /// jump, because a wrong clock is often corrected while the machine boots.
     pub fn stable_ms(&self, time: Duration) -> Option<i64> {
         let check = self.check();
         check
@@ -140,7 +140,7 @@ impl WallClock {
     }
 }
 
-/// The judgement of one reading of the local clock.
+/// The result of checking one reading of the local clock.
 #[derive(Debug)]
 struct Check {
     verdict: Verdict,
@@ -149,7 +149,7 @@ struct Check {
     since_start: Duration,
 }
 
-/// The readings so far. A plain value.
+/// The readings so far. Performs no I/O.
 #[derive(Debug)]
 struct History {
     here: NodeId,
@@ -237,7 +237,7 @@ mod tests {
     struct Node {
         history: History,
         voters: Configuration,
-        /// The right time.
+        /// The true time.
         now: Reading,
     }
 
@@ -265,7 +265,7 @@ mod tests {
             }
         }
 
-        /// Lets a second pass, in which nodes 2, 3, … answer with these errors. Then checks the own clock.
+        /// Advances one second, in which nodes 2, 3, … respond with these clock errors. Then checks the local clock.
         fn round(&mut self, own_error_ms: i64, errors_ms: &[i64]) -> Check {
             self.now = Reading {
                 wall_ms: self.now.wall_ms + 1_000,

@@ -6,12 +6,12 @@
 //!                    └── position, at most every 10 s ◀── answered ─────────────────────────────────┘
 //! ```
 //!
-//! Each change of the state has a numbered row in the audit log, so a hook needs nothing but the number of the row that comes
-//! next. It is stored in the log: a new leader continues there, and a receiver gets each change at least once and in order.
-//! Nothing here is in the path of a request. A receiver that does not answer only delays its own messages.
+//! Each state change has a numbered row in the audit log, so a hook only needs the number of the next row to send. This
+//! position is stored in the Raft log: a new leader continues from it, and a receiver gets each change at least once
+//! and in order. Nothing here runs on the request path. An unresponsive receiver only delays its own messages.
 //!
-//! Hooks and positions are [documents](domain::kinds::document). Addresses are secrets, because those of chat programs contain
-//! a token: only their host is ever shown.
+//! Hooks and positions are [documents](domain::kinds::document). URLs are secrets, because those of chat services
+//! contain a token: only their host is ever shown.
 
 mod attempts;
 mod delivery;
@@ -72,7 +72,7 @@ pub struct Webhooks {
     egress: Egress,
     pace: Pace,
     pub(super) attempts: Attempts,
-    /// What is wrong at present; `None` before the leader has looked.
+    /// The current alerts; `None` before the leader's first check.
     findings: ArcSwapOption<Findings>,
 }
 
@@ -93,7 +93,7 @@ impl Wakeups {
     }
 }
 
-/// A hook as it is shown: without its address and secret.
+/// A hook for display, without its URL and secret.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HookStatus {
@@ -101,31 +101,31 @@ pub struct HookStatus {
     pub number: u32,
     /// Name of the webhook.
     pub name: String,
-    /// Host of its address.
+    /// Host of the URL.
     pub host: String,
     /// Format of the messages.
     pub form: Format,
-    /// Language of messages for chats.
+    /// Language of chat messages.
     pub language: Language,
-    /// What it is told.
+    /// The events that the hook subscribes to.
     #[serde(flatten)]
     pub filter: Filter,
-    /// Whether it is told anything.
+    /// Whether the hook is enabled.
     pub is_on: bool,
-    /// Since when the receiver does not accept messages, ms since 1970.
+    /// Time since which deliveries have been failing, as Unix time in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failing_since_ms: Option<i64>,
-    /// Why not.
+    /// The last delivery error.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
-    /// Whether the server has given up. Somebody must send again.
+    /// Whether the server has stopped retrying. An operator must resume the hook.
     pub is_stopped: bool,
-    /// Number of changes that were not sent yet, whether the hook wants them or not.
+    /// Number of changes that have not been sent yet, including those that the filter excludes.
     pub behind: u64,
 }
 
 impl Webhooks {
-    /// Creates this part of the services. `wakeups` must be notified of changes of the state.
+    /// Creates the webhook service. `wakeups` must be notified of changes of the state.
     pub fn new(shared: &Shared, wakeups: Arc<Wakeups>, egress: Egress) -> Webhooks {
         Webhooks {
             log: shared.log.clone(),
@@ -181,7 +181,7 @@ impl Webhooks {
         })
     }
 
-    /// A hook that cannot be read counts as on, so that its task reports the error.
+    /// A hook that cannot be read counts as enabled, so that its task reports the error.
     fn is_on(&self, number: u32) -> bool {
         self.hook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
@@ -191,7 +191,8 @@ impl Webhooks {
         (1..=HOOKS_MAX).any(|number| self.is_on(number))
     }
 
-    /// Waits until this is true. It can only change with a hook, so a cluster without hooks does nothing here.
+    /// Waits until the condition is true. It is only re-evaluated when a hook changes, so a cluster without hooks does
+    /// no work here.
     async fn until(&self, is_true: impl Fn(&Webhooks) -> bool) {
         loop {
             let changed = self.wakeups.0.notified();
@@ -214,10 +215,12 @@ impl Webhooks {
         Ok(self.documents.get::<Progress>(&number)?.unwrap_or_default())
     }
 
-    /// Adds a hook, which is told of changes from now on. Returns its number and its secret, which is shown only once.
+    /// Adds a hook, which is notified of changes from now on. Returns its number and its secret, which is shown only
+    /// once.
     ///
     /// # Errors
-    /// There are too many, a value is invalid, or some nodes do not know hooks yet; otherwise as for any write.
+    /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
+    /// write.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
         self.log.needs_level(LEVEL_3, "webhooks need")?;
         if change.url.is_none() {
@@ -234,7 +237,8 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read while the number is free. So if another hook takes the number first, this position skips none of its changes.
+            // Read while the number is free, so that if another hook takes the number first, this position skips none
+            // of its changes.
             let end = self.end().await?;
             let (number, position, free) = self.free_number()?;
             let start = Progress::starting_at(end, &position);
@@ -247,7 +251,7 @@ impl Webhooks {
         Err(documents::contended())
     }
 
-    /// The lowest number without a hook, and the documents of its position and its hook.
+    /// The lowest unused hook number, and the documents of its position and its hook.
     fn free_number(&self) -> Result<(u32, Seen, Seen)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
@@ -256,7 +260,7 @@ impl Webhooks {
         Ok((number, all.get::<Progress>(&number), all.get::<Hook>(&number)))
     }
 
-    /// A hook with a change, if that is allowed.
+    /// Validates a change and returns the changed hook.
     fn changed(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log.needs_level(LEVEL_4, "webhooks in Chinese need")?;
@@ -279,12 +283,12 @@ impl Webhooks {
     /// Changes a hook.
     ///
     /// # Errors
-    /// There is none with this number, or a value is invalid; otherwise as for any write.
+    /// There is no hook with this number, or a value is invalid; otherwise as for any write.
     pub async fn change(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
         let before = self.known(number)?;
         let was_on = before.is_on;
         if self.changed(before, &change)?.is_on && !was_on {
-            // It is not told what happened while it was off.
+            // Changes that were made while the hook was disabled are not sent.
             let end = self.end().await?;
             let start = |seen: &Seen| Ok(Some(Progress::starting_at(end, seen)));
             self.documents.update::<Progress>(caller, &number, start).await?;
@@ -296,20 +300,20 @@ impl Webhooks {
         self.documents.update::<Hook>(caller, &number, changed).await
     }
 
-    /// Removes a hook, also one that cannot be read.
+    /// Removes a hook, even one that cannot be read.
     ///
     /// # Errors
-    /// There is none with this number; otherwise as for any write.
+    /// There is no hook with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removed = |seen: &Seen| seen.exists().then_some(None).ok_or_else(|| unknown(number));
         self.documents.update::<Hook>(caller, &number, removed).await
     }
 
-    /// Sends again after the server has given up. With `skips`, the changes until now are left out, and the next message says
-    /// how many there were. That also replaces a position that cannot be read.
+    /// Resumes delivery after the server has stopped retrying. With `skips`, the pending changes are skipped, and the
+    /// next message reports how many there were. That also replaces a position that cannot be read.
     ///
     /// # Errors
-    /// There is none with this number; otherwise as for any write.
+    /// There is no hook with this number; otherwise as for any write.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
         self.known(number)?;
         let end = self.end().await?;
@@ -328,10 +332,10 @@ impl Webhooks {
         self.documents.update::<Progress>(caller, &number, resumed).await
     }
 
-    /// Sends a message for a test, and returns the answer of the receiver.
+    /// Sends a test message, and returns the response of the receiver.
     ///
     /// # Errors
-    /// There is none with this number. A receiver that does not answer is no error.
+    /// There is no hook with this number. An unresponsive receiver is not an error.
     pub async fn test(&self, number: u32) -> Result<ReceiverAnswer> {
         let hook = self.known(number)?;
         let message = message::test(&self.node, clock::wall_ms());

@@ -1,12 +1,12 @@
-//! What an append costs: entries per second and CPU per entry at several batch sizes, through the real
-//! log writer (queue, fold, checks, one fjall batch, one fdatasync, completion), and beside it the floor:
-//! the same records as the same batches with the same settings, given to fjall by the calling thread.
-//! The two take turns, so that what else the machine does meets both.
+//! Benchmarks log appends: entries per second and CPU time per entry at several batch sizes. One mode uses the real log
+//! writer (queue, merge, checks, one fjall batch, one fdatasync, completion). The baseline writes the same records in
+//! the same batches with the same settings directly to fjall from the calling thread. The modes alternate, so that
+//! background load affects both equally.
 //!
 //! `cargo run --release -p storage --example append_bench [FOLDER] [SECONDS] [BATCH ...]`
 //!
-//! The RSS is that of the whole process after the round: for the memory of one mode, give one batch size
-//! and look at the first line.
+//! The RSS is that of the entire process after the round. To measure the memory of one mode, pass one batch size and
+//! read the first line.
 
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
@@ -23,7 +23,7 @@ use storage::{ClusterId, Completion, Folder, Options, codec};
 
 const PAYLOAD_BYTES: usize = 256;
 
-/// Turns of each mode per batch size.
+/// Number of rounds per mode and batch size.
 const ROUNDS: usize = 2;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
@@ -70,7 +70,7 @@ enum Mode {
     Fjall,
 }
 
-/// CPU microseconds per entry.
+/// Runs one round. Returns the CPU time per entry, in microseconds.
 fn run(dir: &Path, mode: Mode, batch: usize, duration: Duration) -> Outcome<f64> {
     let (mut append, mut last) = match mode {
         Mode::Writer => writer(dir)?,
@@ -126,7 +126,7 @@ fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     Ok((Box::new(append), last))
 }
 
-/// The settings and keyspaces of the log, and nothing else of it.
+/// The baseline: fjall with the settings and keyspaces of the log, but without the log writer.
 fn fjall_alone(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     let db = fjall::Database::builder(dir)
         .journal_compression(fjall::CompressionType::None)

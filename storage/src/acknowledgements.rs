@@ -1,9 +1,9 @@
-//! One acknowledgement instead of many: a sync makes several appends of a leader durable at once.
+//! Coalesces acknowledgements when one sync makes several appends from a leader durable.
 
 use raft::{AppendReply, Body, Index, Message, NodeId};
 
-/// The messages in their order, where an acknowledgement replaces the one just before it that went to the
-/// same leader in the same term: the higher index covers the lower one.
+/// Returns the messages in order, but an acknowledgement replaces the one directly before it if both go to the same
+/// leader in the same term. The higher index implies the lower one.
 pub(crate) fn without_repeats(messages: impl Iterator<Item = (NodeId, Message)>) -> Vec<(NodeId, Message)> {
     let mut kept: Vec<(NodeId, Message)> = Vec::new();
     for (to, message) in messages {

@@ -1,12 +1,12 @@
 //! Backup files. A file contains the state of a cluster at one position of its log, and a manifest that describes it.
 //!
-//! | bytes | what |
+//! | bytes | content |
 //! |---|---|
 //! | 8 | `rnacosBK` |
 //! | 4 | version, 1 |
 //! | 4 | length of the manifest |
-//! | n | manifest: whatever the writer says of it, JSON |
-//! | 4 | crc32 of the bytes before |
+//! | n | manifest: JSON metadata provided by the writer |
+//! | 4 | crc32 of the preceding bytes |
 //! | – | rows, as in a snapshot (`snapshot.rs`) |
 //!
 //! Checksums cover every byte, and the end is marked, so that a truncated file is detected.
@@ -35,11 +35,12 @@ const VERSION: u32 = 1;
 /// Maximum accepted size of a manifest.
 const MANIFEST_BYTES_MAX: usize = 1 << 20;
 
-/// Writes the rows of `view` as `kept` (table, key, value) returns them, without those for which it returns `None`.
-/// `configuration` is the membership at that position.
+/// Writes a backup of the rows of `view`. `kept` (table, key, value) returns the value to write, or `None` to skip the
+/// row. `configuration` is the membership at the view's log position.
 ///
 /// # Errors
-/// An error of `out`, or rows that cannot be read. The file is then incomplete, which reading it will detect.
+/// Fails if `out` cannot be written or rows cannot be read. The file is then incomplete, which is detected when it is
+/// read.
 pub fn write(
     mut out: impl Write,
     manifest: &[u8],
@@ -73,11 +74,11 @@ pub struct BackupFile {
     path: PathBuf,
     manifest: Vec<u8>,
     size_bytes: u64,
-    /// Number of bytes that were read of the file in the current pass, for progress bars.
+    /// Number of bytes read from the file in the current pass, for progress bars.
     read_bytes: Arc<AtomicU64>,
 }
 
-/// Counts what is read.
+/// A reader that counts the bytes read.
 struct Counted {
     file: File,
     read_bytes: Arc<AtomicU64>,
@@ -91,7 +92,7 @@ impl Read for Counted {
     }
 }
 
-/// A row with its table. Rows are given out in ascending order.
+/// A row with its table. Rows are returned in ascending order.
 pub type Row = (Table, Bytes, Bytes);
 
 impl BackupFile {
@@ -145,7 +146,7 @@ impl BackupFile {
         })
     }
 
-    /// Number of bytes read so far by the current or last reader of the rows. Another thread may show it.
+    /// Number of bytes read so far by the current or last row iterator. Another thread may read it to display progress.
     pub fn read_bytes(&self) -> Arc<AtomicU64> {
         Arc::clone(&self.read_bytes)
     }
@@ -160,7 +161,8 @@ impl BackupFile {
         self.size_bytes
     }
 
-    /// The rows. Each block is verified before its rows are given out, and the end of the file after the last row.
+    /// Iterates over the rows. Each block is verified before its rows are returned, and the end of the file is verified
+    /// after the last row.
     ///
     /// # Errors
     /// As [`BackupFile::open`].

@@ -1,9 +1,9 @@
-//! A file that reserves a little disk space while there is plenty, and gives it up when other programs have filled the
-//! volume.
+//! A ballast file: reserves a little disk space while there is plenty, and releases it when other programs have filled
+//! the volume.
 //!
-//! Large writes are not started without enough free space. But a vote must be written even on a full disk, and a start
-//! writes the end of the log again. Both need a few KiB. The file shrinks only just before such a write, and only by a
-//! slice, because the other program may take whatever becomes free.
+//! Large writes are not started without enough free space. But a vote must be written even on a full disk, and startup
+//! rewrites the end of the log. Both need a few KiB. The file shrinks only just before such a write, and only by a
+//! small amount, because another program may consume any space that is released.
 
 use std::fs::{self, File};
 use std::io;
@@ -14,14 +14,14 @@ use crate::platform;
 /// Size of the file on a volume with enough space.
 const BALLAST_BYTES: u64 = 4 << 20;
 
-/// Space that is given up beyond the size of a write, for the blocks of the file system itself.
+/// Space that is released in addition to the size of a write, for file system metadata.
 const SLICE_BYTES: u64 = 64 << 10;
 
-/// The file and its state.
+/// The ballast file and its state.
 pub(crate) struct Ballast {
     path: PathBuf,
     bytes: u64,
-    /// Set if the file system cannot reserve space without writing. There is no file then.
+    /// Set if the file system does not support preallocation. No ballast file is used in that case.
     is_impossible: bool,
 }
 
@@ -35,7 +35,7 @@ impl Ballast {
         }
     }
 
-    /// Gives the file its full size. To be called while the volume has enough space.
+    /// Grows the file to its full size. Call this while the volume has enough space.
     pub(crate) fn fill(&mut self) {
         if self.bytes >= BALLAST_BYTES || self.is_impossible {
             return;
@@ -50,7 +50,8 @@ impl Ballast {
         }
     }
 
-    /// Makes room for a write of this size, if the volume lacks it and the file has enough. Returns whether there is room.
+    /// Releases space for a write of this size, if the volume has too little and the file has enough. Returns whether
+    /// there is enough free space.
     pub(crate) fn make_room(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
         if free_bytes >= write_bytes + SLICE_BYTES / 2 {
             return true;

@@ -1,4 +1,4 @@
-//! Causes of a failed write in words for operators, and what to do about each.
+//! Describes the causes of failed writes for operators, and suggests a remedy for each.
 
 use std::error::Error;
 use std::fmt;
@@ -6,12 +6,12 @@ use std::io::{self, ErrorKind};
 
 use crate::platform::{self, FileLimit};
 
-/// An error of fjall, the embedded database. Its own text is the debug output of its types.
+/// An error from fjall, the embedded database. fjall's own message is just the debug output of its types.
 #[derive(Debug)]
 pub struct DatabaseError(fjall::Error);
 
 impl DatabaseError {
-    /// The error of the operating system that caused it.
+    /// The underlying OS error.
     pub(crate) fn cause(&self) -> Option<&io::Error> {
         let mut cause: Option<&(dyn Error + 'static)> = Some(&self.0);
         while let Some(error) = cause {
@@ -23,7 +23,7 @@ impl DatabaseError {
         None
     }
 
-    /// The next step for the operator.
+    /// The suggested remedy for the operator.
     pub(crate) fn step(&self) -> &'static str {
         match self.cause() {
             Some(cause) => step_for(cause),
@@ -36,7 +36,8 @@ impl DatabaseError {
         matches!(self.0, fjall::Error::Poisoned)
     }
 
-    /// After a failure in one of its threads, fjall only tells that there was one. If files are used up, that is why.
+    /// After a failure in a background thread, fjall does not report the cause. If the process is out of file
+    /// descriptors, that is taken as the cause.
     fn lacks_files(&self) -> bool {
         self.is_poisoned() && platform::no_file_is_free()
     }
@@ -68,7 +69,7 @@ impl Error for DatabaseError {
     }
 }
 
-/// The next step after an error of the operating system.
+/// The suggested remedy for an OS error.
 pub(crate) fn step_for(error: &io::Error) -> &'static str {
     if error.raw_os_error().is_none() {
         return CHECK_DISK;

@@ -10,7 +10,7 @@ pub(crate) struct Changes {
     pub(crate) rows: Vec<Places>,
 }
 
-/// Where a row is in the buffers.
+/// Location of a row in the buffers.
 #[derive(Clone, Debug)]
 pub(crate) struct Places {
     /// The complete key, including the table's byte.
@@ -25,11 +25,11 @@ impl Places {
     }
 }
 
-/// Room that is reserved for a key. Most are the name of a config.
+/// Capacity reserved per key. Most keys identify a config.
 const USUAL_KEY_BYTES: usize = 64;
 
 impl Changes {
-    /// Makes room for so many further rows, whose values have this total size.
+    /// Reserves capacity for `rows` additional rows with values of this total size.
     pub(crate) fn reserve(&mut self, rows: usize, value_bytes: usize) {
         self.keys.reserve(rows * USUAL_KEY_BYTES);
         self.values.reserve(value_bytes);

@@ -7,13 +7,13 @@
 //! | 2 | 4 | length of the payload, little-endian |
 //! | 6 | 8 | index |
 //! | 14 | 8 | term |
-//! | 22 | 4 | checksum of the entry before |
+//! | 22 | 4 | checksum of the previous entry |
 //! | 26 | 4 | checksum of this entry: crc32 over kind, length, index, term, previous, payload |
 //! | 30 | n | payload |
 //!
-//! The checksum is the core's own ([`raft::Entry::is_intact`]): it is made once, by the leader, and
-//! neither disk nor wire ever makes another one. crc32 finds every flipped bit; the version byte is
-//! outside of it and has one valid value.
+//! The checksum is the one that the core uses ([`raft::Entry::is_intact`]). The leader computes it once, and it is
+//! stored and transmitted unchanged. crc32 detects every single-bit error. The version byte is not covered, but has
+//! only one valid value.
 
 use bytes::{BufMut, Bytes};
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, Term};
@@ -25,7 +25,7 @@ pub const VERSION: u8 = 1;
 pub const HEADER_BYTES: usize = 30;
 
 /// Maximum accepted payload size. The core's limit for entries is lower (12 MiB by default); this one only detects
-/// damaged length fields.
+/// corrupt length fields.
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 
 /// Reason why bytes cannot be decoded as a record.
@@ -36,13 +36,13 @@ pub enum CodecError {
     Short {
         /// Available bytes.
         have: usize,
-        /// Necessary bytes.
+        /// Required bytes.
         need: usize,
     },
-    /// Another version has written the record, or it is damaged.
+    /// The record was written by another version, or is corrupt.
     #[error("unknown record version {0}")]
     Version(u8),
-    /// The kind does not exist.
+    /// The entry kind is unknown.
     #[error("unknown entry type {0}")]
     Kind(u8),
     /// The length exceeds [`PAYLOAD_BYTES_MAX`].
@@ -54,9 +54,9 @@ pub enum CodecError {
     /// The entry does not follow the previous one: its index or the chained checksum is wrong.
     #[error("entry {found} does not continue the checksum chain of entry {before}")]
     Chain {
-        /// The entry found.
+        /// Index of the entry that was found.
         found: Index,
-        /// The one before it.
+        /// Index of the previous entry.
         before: Index,
     },
 }
@@ -92,7 +92,7 @@ pub fn encode(entry: &Entry, out: &mut impl BufMut) {
 /// memory of `bytes`.
 ///
 /// # Errors
-/// A [`CodecError`] for anything except an undamaged entry.
+/// A [`CodecError`] unless the bytes start with a valid record.
 pub fn decode(bytes: &Bytes) -> Result<(Entry, usize), CodecError> {
     let head = Head::read(bytes)?;
     let end = HEADER_BYTES + head.length;
@@ -182,7 +182,7 @@ impl Head {
 }
 
 /// Reads little-endian fields from the front of a slice. Missing bytes are read as zero, so callers must check the
-/// length before and a checksum afterwards.
+/// length first and a checksum afterwards.
 pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Fields<'a> {

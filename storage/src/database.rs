@@ -1,11 +1,12 @@
-//! The folder of a fjall database, before fjall may open it.
+//! Checks and prepares the directory of a fjall database before fjall opens it.
 //!
-//! fjall's recovery deletes what it does not expect: a keyspace without `current`, tables that no manifest lists, and
-//! every file whose name begins with `v`. It fails or panics on other foreign files. And its errors do not tell a
-//! damaged file from one that cannot be read at the moment. So a [`Survey`] reads the folder first, and fjall only gets
-//! a folder in which it finds nothing to delete but outdated manifests.
+//! fjall's recovery deletes unexpected files: a keyspace without `current`, tables that no manifest lists, and every
+//! file whose name begins with `v`. It fails or panics on other foreign files. Its errors also do not distinguish a
+//! corrupt file from a temporarily unreadable one. So a [`Survey`] reads the directory first, and fjall only opens a
+//! directory in which it has nothing to delete except outdated manifests.
 //!
-//! **Only a survey or a checksum can show damage.** An error of the operating system, or of fjall, is never taken for it.
+//! **Only a directory scan or a checksum can prove corruption.** An OS error or a fjall error is never treated as
+//! corruption.
 
 mod manifest;
 
@@ -29,30 +30,31 @@ const VERSION: &[u8] = b"FJL\x03";
 /// journal is completed at about 64 MiB.
 const JOURNAL_BYTES: u64 = 128 << 20;
 
-/// Beginning of the names that leftovers have in the data folder while a start is under way.
+/// Name prefix of orphaned files that are moved to the data directory during startup.
 pub(crate) const LEFTOVER: &str = "leftover-";
 
-/// What the folder of a database contains.
+/// Result of scanning the directory of a database.
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
-    /// Manifests and keyspaces that are missing or wrong.
+    /// Manifests and keyspaces that are missing or invalid.
     pub(crate) damage: Vec<Damage>,
     /// The tables in all manifests.
     pub(crate) tables: Vec<TableFile>,
-    /// Keyspaces with a missing or wrong manifest.
+    /// Keyspaces with a missing or invalid manifest.
     pub(crate) without_manifest: Vec<PathBuf>,
     /// Files of other programs that fjall would delete or fail on.
     strays: Vec<PathBuf>,
-    /// Tables and newer manifests that `current` does not name. A crash during a merge leaves them.
+    /// Orphaned files: tables and newer manifests that `current` does not reference. A crash during a merge leaves them
+    /// behind.
     leftovers: Vec<PathBuf>,
-    /// Files that are missing or wrong, and whose content is always the same.
+    /// Missing or invalid files whose content is constant.
     constants: Vec<(PathBuf, &'static [u8])>,
-    /// Folders and files that fjall writes to.
+    /// Directories and files that fjall writes to.
     written: Vec<PathBuf>,
 }
 
 impl Survey {
-    /// Reads the folder without changing it.
+    /// Scans the directory without modifying it.
     pub(crate) fn of(folder: &Path, database: Database) -> Result<Survey, StorageError> {
         let mut survey = Survey::default();
         if !dir::exists(folder)? {
@@ -68,7 +70,7 @@ impl Survey {
             }
         }
         keyspaces.sort();
-        // Keyspace 0 is fjall's own, and has the names of the others.
+        // Keyspace 0 is internal to fjall, and stores the names of the other keyspaces.
         let count = if database == Database::Wal { 3 } else { 2 };
         if keyspaces.len() < count || keyspaces.first().is_some_and(|(number, _)| *number != 0) {
             let folder = folder.display();
@@ -106,7 +108,7 @@ impl Survey {
                 self.strays.push(path);
             }
         }
-        // Only version 0.1 wrote rows into this journal. The applied point in the tables shows if they are needed.
+        // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether they are needed.
         if !has_journal && database == Database::State {
             self.constants.push((folder.join("0.jnl"), b""));
         }
@@ -148,13 +150,13 @@ impl Survey {
         Ok(())
     }
 
-    /// Checks that this process may write wherever fjall will.
+    /// Checks that this process has write permission for every path that fjall writes to.
     pub(crate) fn check_rights(&self) -> Result<(), StorageError> {
         self.written.iter().try_for_each(|path| check_writable(path))
     }
 
-    /// Like [`Survey::of`], with the damage that is cheap to find: in the end of each table, and anywhere in fjall's own
-    /// small tables.
+    /// Like [`Survey::of`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
+    /// internal tables.
     pub(crate) fn with_ends(folder: &Path, database: Database) -> Result<Survey, StorageError> {
         let mut survey = Survey::of(folder, database)?;
         for table in &survey.tables {
@@ -168,7 +170,7 @@ impl Survey {
         Ok(survey)
     }
 
-    /// All damage, also within the tables. Reads them whole.
+    /// Returns all corruption, including within the tables. Reads every table completely.
     pub(crate) fn verify(&self) -> Result<Vec<Damage>, StorageError> {
         let mut damage = self.damage.clone();
         let in_tables = verify_all(&self.tables)?;
@@ -176,8 +178,8 @@ impl Survey {
         Ok(damage)
     }
 
-    /// Takes everything out of the folder that fjall would delete or fail on, and writes the missing constant files.
-    /// Leftovers wait in the data folder until [`settle_leftovers`].
+    /// Moves all files that fjall would delete or fail on out of the directory, and writes the missing constant files.
+    /// Orphaned files remain in the data directory until [`settle_leftovers`].
     pub(crate) fn prepare(&self, paths: &Paths, findings: &mut Vec<Finding>) -> Result<(), StorageError> {
         for stray in &self.strays {
             let moved = dir::move_aside(paths, stray)?;
@@ -206,13 +208,13 @@ fn verify_all(tables: &[TableFile]) -> Result<Vec<Damage>, StorageError> {
     found.collect()
 }
 
-/// Checks that this process may read and write a file or folder.
+/// Checks that this process may read and write a file or directory.
 pub(crate) fn check_writable(path: &Path) -> Result<(), StorageError> {
     platform::check_writable(path).map_err(|source| StorageError::file("cannot use", path, source))
 }
 
-/// Ends the wait of the leftovers. They are deleted if the start has found all data, and are kept in `aside/` otherwise:
-/// beside an outdated manifest, they are the newest tables.
+/// Disposes of the orphaned files. They are deleted if startup has found all data. Otherwise they are quarantined in
+/// `aside/`, because with an outdated manifest they are the newest tables.
 pub(crate) fn settle_leftovers(paths: &Paths, are_needless: bool) -> Result<(), StorageError> {
     for path in dir::list(&paths.root)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -228,11 +230,11 @@ pub(crate) fn settle_leftovers(paths: &Paths, are_needless: bool) -> Result<(), 
     Ok(())
 }
 
-/// Opens or creates a database. An existing folder must have been surveyed, and its journals scanned.
+/// Opens or creates a database. An existing directory and its journals must have been scanned first.
 ///
-/// `journal_compression(None)`: recovery compresses values again to verify them, so a different version of lz4 would
-/// refuse intact journals. There is at most one worker, because flushes are short and the machines may only have two
-/// cores. Without a worker, the caller must flush and merge.
+/// `journal_compression(None)`: recovery recompresses values to verify them, so a different version of lz4 would reject
+/// intact journals. There is at most one worker, because flushes are short and a machine may have only two cores.
+/// Without a worker, the caller must flush and merge.
 pub(crate) fn open(folder: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
     let open = AssertUnwindSafe(|| {
         internals::builder(folder, has_worker)
@@ -242,15 +244,16 @@ pub(crate) fn open(folder: &Path, cache_bytes: u64, has_worker: bool) -> fjall::
             .max_cached_files(Some(64))
             .open()
     });
-    // NOTE: fjall panics on some files that it cannot read. For this server, that is an error and not a bug.
+    // NOTE: fjall panics on some files that it cannot read. Treat that as an error, not as a bug.
     std::panic::catch_unwind(open).unwrap_or(Err(fjall::Error::Unrecoverable))
 }
 
-/// Deletes the tables from the number `first` on that a failed write has left. No table may be written meanwhile.
+/// Deletes the tables numbered `first` or higher that a failed write has left behind. No table may be written
+/// concurrently.
 ///
 /// # Errors
-/// [`StorageError::Poisoned`] if the write has failed after its manifest became the current one. The disk and this
-/// process then disagree about the tables, and only a start can continue.
+/// [`StorageError::Poisoned`] if the write failed after its manifest became the current one. The disk and this process
+/// then disagree about the tables, and a restart is required.
 pub(crate) fn remove_unfinished(tree: &Tree, first: u64) -> Result<(), StorageError> {
     let manifest = manifest_in_use(tree)?;
     for path in dir::list(&tree.keyspace.path().join("tables"))? {

@@ -1,6 +1,7 @@
-//! File names in the data folder, its lock and FORMAT file, and moving files to `aside/`.
+//! File names in the data directory, its lock and FORMAT file, and quarantining of files in `aside/`.
 //!
-//! User data are never deleted. Files that cannot be used are moved to `aside/` and reported in a [`crate::Finding`].
+//! User data is never deleted. Unusable files are moved to the quarantine directory `aside/` and reported in a
+//! [`crate::Finding`].
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -16,22 +17,22 @@ use crate::journal::Database;
 use crate::platform;
 use crate::space::is_full;
 
-/// Newest version of the data folder's format that this version supports.
+/// Newest format version of the data directory that this server supports.
 pub const FORMAT_VERSION: u32 = 1;
 
-/// Time for which a lock may still be held after its process has ended or released it. If that process was starting
-/// another program, the new process has copies of all open files until its program begins.
+/// How long a lock may remain held after its process has exited or released it. If that process was spawning another
+/// program, the child keeps copies of all open file descriptors until it calls `exec`.
 const LEFT_WITHIN: Duration = Duration::from_millis(200);
 
-/// Paths of the files in a data folder.
+/// Paths of the files in a data directory.
 #[derive(Clone, Debug)]
 pub struct Paths {
-    /// The data folder.
+    /// The data directory.
     pub root: PathBuf,
 }
 
 impl Paths {
-    /// The folder of a database.
+    /// The directory of a database.
     pub(crate) fn of(&self, database: Database) -> PathBuf {
         match database {
             Database::Wal => self.wal(),
@@ -39,17 +40,17 @@ impl Paths {
         }
     }
 
-    /// A copy of the usable part of a damaged log, while it is being written.
+    /// Temporary directory for the copy of the usable part of a corrupt log.
     pub(crate) fn new_wal(&self) -> PathBuf {
         self.root.join("wal.new")
     }
 
-    /// File that reserves space for a full disk.
+    /// The ballast file, which reserves space in case the disk fills up.
     pub(crate) fn ballast(&self) -> PathBuf {
         self.root.join("ballast")
     }
 
-    /// The log: a fjall database of its own.
+    /// The log, a separate fjall database.
     pub fn wal(&self) -> PathBuf {
         self.root.join("wal")
     }
@@ -64,7 +65,7 @@ impl Paths {
         self.root.join("snapshots")
     }
 
-    /// Exists while a backup is being restored into the folder.
+    /// Marker file that exists while a backup is being restored into the directory.
     pub(crate) fn restoring(&self) -> PathBuf {
         self.root.join("restoring")
     }
@@ -79,7 +80,7 @@ impl Paths {
         self.root.join("members")
     }
 
-    /// FORMAT file, written last when a folder is created.
+    /// The FORMAT file, which is written last when a data directory is initialized.
     pub fn format(&self) -> PathBuf {
         self.root.join("FORMAT")
     }
@@ -89,13 +90,13 @@ impl Paths {
         self.root.join("LOCK")
     }
 
-    /// Folder for files that could not be used.
+    /// The quarantine directory for unusable files.
     pub fn aside(&self) -> PathBuf {
         self.root.join("aside")
     }
 }
 
-/// The lock on a data folder. Released when dropped, and by the kernel when the process ends.
+/// The lock on a data directory. Released when dropped, and by the kernel when the process exits.
 #[derive(Debug)]
 pub(crate) struct Lock {
     /// `None` only for read-only access to a volume that is mounted read-only.
@@ -105,7 +106,7 @@ pub(crate) struct Lock {
 }
 
 impl Lock {
-    /// Takes the lock and writes the id of this process into the file, for error messages of other processes.
+    /// Acquires the lock and writes this process's ID into the file, for the error messages of other processes.
     pub(crate) fn take(paths: &Paths) -> Result<Lock, OpenError> {
         let path = paths.lock();
         let error = |source| OpenError::io("cannot lock", &path, source);
@@ -120,7 +121,7 @@ impl Lock {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => {
                 let mut pid = String::new();
-                // An unreadable process id is shown as "unknown"; the lock is refused in any case.
+                // An unreadable process ID is shown as "unknown"; acquiring the lock fails either way.
                 let _ = (&mut file).take(32).read_to_string(&mut pid);
                 let pid = if pid.trim().is_empty() {
                     "unknown"
@@ -135,7 +136,7 @@ impl Lock {
             }
             Err(fs::TryLockError::Error(source)) => return Err(error(source)),
         }
-        // The process id is only used for the message above, and a full disk must not prevent the start.
+        // The process ID is only used for the message above, and a full disk must not prevent startup.
         if let Err(source) = write_pid(&mut file)
             && !is_full(&source)
         {
@@ -144,7 +145,7 @@ impl Lock {
         Ok(Lock::held(Some(file), paths))
     }
 
-    /// Takes the lock for read-only access. A volume that is mounted read-only needs no lock.
+    /// Acquires the lock for read-only access. A volume that is mounted read-only needs no lock.
     pub(crate) fn take_read_only(paths: &Paths) -> Result<Lock, OpenError> {
         match Lock::take(paths) {
             Err(OpenError::Io { source, .. }) if source.kind() == io::ErrorKind::ReadOnlyFilesystem => {
@@ -162,8 +163,8 @@ impl Lock {
         }
     }
 
-    /// Returns false if the folder was removed, moved or replaced while this process uses it. Anything written then is
-    /// lost.
+    /// Returns false if the directory was removed, moved or replaced while this process was using it. Any later writes
+    /// are lost.
     pub(crate) fn is_in_place(&self) -> bool {
         let Some(file) = &self.file else { return true };
         match (file.metadata(), fs::metadata(&self.path)) {
@@ -177,7 +178,7 @@ impl Lock {
     }
 }
 
-/// Tries again for [`LEFT_WITHIN`] while the lock is held.
+/// Acquires the lock, retrying for up to [`LEFT_WITHIN`] while another process holds it.
 fn lock_soon(file: &File) -> Result<(), fs::TryLockError> {
     let deadline = Instant::now() + LEFT_WITHIN;
     loop {
@@ -195,7 +196,7 @@ fn write_pid(file: &mut File) -> io::Result<()> {
     writeln!(file, "{}", std::process::id())
 }
 
-/// Names of all files in a data folder of this server.
+/// Names of all files that this server creates in a data directory.
 const OWN: [&str; 12] = [
     "restoring",
     "wal",
@@ -211,9 +212,9 @@ const OWN: [&str; 12] = [
     "retention",
 ];
 
-/// Refuses a folder with files of another program, before anything is created in it. A folder of r-nacos is recognised
-/// by its raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data folder. Hidden files
-/// and the `lost+found` of a volume are ignored.
+/// Rejects a directory that contains files of another program, before anything is created in it. An r-nacos directory
+/// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
+/// directory. Hidden files and the `lost+found` of a volume are ignored.
 pub(crate) fn refuse_foreign(paths: &Paths) -> Result<(), OpenError> {
     if exists(&paths.format())? || exists(&paths.mark())? {
         return Ok(());
@@ -251,23 +252,23 @@ pub(crate) fn refuse_foreign(paths: &Paths) -> Result<(), OpenError> {
     })
 }
 
-/// Contents of the FORMAT file. It repeats the identity, so that it is still known to whom a folder without a readable
-/// mark belongs.
+/// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
+/// mark is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Format {
-    /// Version of the folder's format.
+    /// Format version of the data directory.
     pub version: u32,
-    /// The cluster.
+    /// ID of the cluster.
     pub cluster_id: ClusterId,
-    /// The node.
+    /// ID of the node.
     pub node_id: NodeId,
     /// The incarnation of the node.
     pub incarnation: Incarnation,
 }
 
 impl Format {
-    /// The text of the file: one `name value` per line, so that any version can find the format version, and a crc32 of
-    /// these lines.
+    /// Serializes the file: one `name value` pair per line, so that any release can find the format version, followed
+    /// by a crc32 of these lines.
     fn to_text(self) -> String {
         let body = format!(
             "rnacos-format {}\ncluster {}\nnode {}\nincarnation {}\n",
@@ -287,7 +288,7 @@ impl Format {
         let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix(' ');
         let version = field("rnacos-format").and_then(|value| value.parse::<u32>().ok());
         let version = version.ok_or_else(|| damaged("the version line is missing"))?;
-        // If the checksum fits the known version, the digit of the version has changed on the disk.
+        // If the checksum matches with the known version, the version digit was corrupted on disk.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
         if version > FORMAT_VERSION && Format::parse(&as_known, path, folder).is_err() {
@@ -334,7 +335,7 @@ impl Format {
 }
 
 /// Atomically replaces the contents of `path`. Writes a new file next to it, syncs and renames it, and then syncs the
-/// folder. Without the last step, the old file could return after a power failure.
+/// directory. Without the last step, the old file could reappear after a power failure.
 pub fn write_whole_file(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     replace_file(path, bytes, &Faults::default())
 }
@@ -347,7 +348,8 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result
     let error = |source| StorageError::file("cannot write", path, source);
     let mut file = File::create(&tmp).map_err(error)?;
     if let Err(source) = file.write_all(bytes).and_then(|()| file.sync_all()) {
-        // On a full volume the unfinished file would keep the last free space. If it stays, the next attempt replaces it.
+        // On a full volume, the unfinished file would occupy the last free space. If removing it fails, the next
+        // attempt replaces it.
         drop(fs::remove_file(&tmp));
         return Err(error(source));
     }
@@ -360,16 +362,16 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result
     }
 }
 
-/// Makes created, renamed and deleted names in `folder` durable.
+/// Syncs a directory, which makes file creations, renames and deletions in it durable.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), StorageError> {
     platform::sync_folder(folder).map_err(|source| StorageError::file("cannot sync", folder, source))
 }
 
-/// Creates `folder` with its missing parents and makes each new name durable. Otherwise a power failure could remove
-/// the whole folder, even though the files in it were synced. Other users cannot read the new folders,
-/// because the data contain secrets.
+/// Creates `folder` and its missing parents, and makes each new directory entry durable. Otherwise a power failure
+/// could remove the entire directory, even though the files in it were synced. Other users cannot read the new
+/// directories, because the data contains secrets.
 pub(crate) fn make_folder(folder: &Path) -> Result<(), StorageError> {
-    // If the folder cannot be examined, creating it fails and names the cause.
+    // If the directory cannot be accessed, creating it fails and reports the cause.
     if folder.is_dir() {
         return Ok(());
     }
@@ -430,7 +432,7 @@ pub(crate) fn remove(file: &Path) -> Result<(), StorageError> {
     fs::remove_file(file).map_err(|source| StorageError::file("cannot delete", file, source))
 }
 
-/// Unlike [`Path::exists`], this does not take a file that cannot be examined for a missing one.
+/// Unlike [`Path::exists`], this returns an error instead of false if the file cannot be accessed.
 pub(crate) fn exists(path: &Path) -> Result<bool, StorageError> {
     Ok(unless_missing(path, fs::symlink_metadata(path))?.is_some())
 }
@@ -439,15 +441,15 @@ pub(crate) fn is_folder(path: &Path) -> Result<bool, StorageError> {
     Ok(unless_missing(path, fs::metadata(path))?.is_some_and(|metadata| metadata.is_dir()))
 }
 
-/// The content of a file; `None` if it is missing.
+/// Reads a file; `None` if it does not exist.
 ///
 /// # Errors
-/// Any other error of the operating system.
+/// Any other OS error.
 pub fn read(file: &Path) -> Result<Option<Vec<u8>>, StorageError> {
     unless_missing(file, fs::read(file))
 }
 
-/// The paths in a folder; none if it is missing.
+/// Lists the paths in a directory; empty if it does not exist.
 pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, StorageError> {
     let paths = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     Ok(unless_missing(folder, paths)?.unwrap_or_default())
@@ -461,14 +463,14 @@ fn unless_missing<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, St
     }
 }
 
-/// The number in a text, if it is written as fjall writes it.
+/// Parses a number, if it is formatted exactly as fjall formats it.
 pub(crate) fn number(text: &str) -> Option<u64> {
     text.parse()
         .ok()
         .filter(|number: &u64| number.to_string() == text)
 }
 
-/// The number that is the name of a file.
+/// Parses a file name as a number.
 pub(crate) fn file_number(path: &Path) -> Option<u64> {
     number(path.file_name()?.to_str()?)
 }

@@ -1,4 +1,4 @@
-//! Errors. Each text tells the operator what to do next.
+//! Error types. Each message tells the operator what to do next.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,8 +9,9 @@ use crate::cause::{self, DatabaseError};
 use crate::codec::CodecError;
 use crate::space::{NoRoom, is_full};
 
-/// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are final: it is
-/// unknown what is on disk, and a later successful sync proves nothing, because the kernel has marked the pages as clean.
+/// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are fatal: the
+/// state on disk is unknown, and a later successful sync proves nothing, because the kernel has marked the pages as
+/// clean.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
     /// The log could not be read, written or synced.
@@ -40,7 +41,7 @@ pub enum StorageError {
     /// A file could not be read, written, synced or renamed.
     #[error("{what} {path}: {source}; {}, then restart", cause::step_for(.source))]
     File {
-        /// What was being done.
+        /// The operation that failed.
         what: &'static str,
         /// The file.
         path: PathBuf,
@@ -53,21 +54,21 @@ pub enum StorageError {
     SnapshotDamaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// Description of the corruption.
         reason: &'static str,
     },
-    /// A row that this crate has stored for its own use cannot be decoded.
+    /// An internal record of this crate cannot be decoded.
     #[error(
         "the state tables contain a corrupt {what} record; stop the node and run `rnacos recover inspect`"
     )]
     StateRecord {
-        /// Which record.
+        /// Name of the record.
         what: &'static str,
     },
-    /// A large write was not started for lack of space. Nothing has failed.
+    /// A large write was not started because there is not enough free space. No I/O has failed.
     #[error("not enough free space on the volume: {0}")]
     NoRoom(#[from] NoRoom),
-    /// The data folder is no longer at the path at which it was opened.
+    /// The data directory is no longer at the path at which it was opened.
     #[error(
         "the data directory {folder} was deleted, moved or replaced while this node was running: later writes are \
          lost; move the directory back, or start this node on an empty one and let it rejoin its cluster"
@@ -76,7 +77,7 @@ pub enum StorageError {
         /// The previous path.
         folder: PathBuf,
     },
-    /// An earlier write or sync has failed, and nothing is written any more.
+    /// An earlier write or sync has failed, so all writes are rejected.
     #[error("an earlier write or sync failed; nothing is written until the node is restarted")]
     Poisoned,
     /// The log writer has detected an internal error.
@@ -87,60 +88,60 @@ pub enum StorageError {
     Panicked(String),
 }
 
-/// Reason why a folder could not be opened. Nothing was changed unless the text says otherwise.
+/// Reason why a data directory could not be opened. Nothing was changed unless the message says otherwise.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process uses the folder.
+    /// Another process is using the data directory.
     #[error(
         "the data directory {folder} is in use by process {pid}; stop that process or set a different RNACOS_DATA_DIR"
     )]
     Locked {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// Process id from the lock file, or "unknown".
+        /// Process ID from the lock file, or "unknown".
         pid: String,
     },
-    /// The folder cannot be created, read or written.
+    /// The data directory cannot be created, read or written.
     #[error("{what} {path}: {source}; {}", cause::step_for(.source))]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         what: &'static str,
-        /// File or folder.
+        /// The file or directory.
         path: PathBuf,
         /// Cause.
         #[source]
         source: io::Error,
     },
-    /// The folder contains data of r-nacos.
+    /// The directory contains r-nacos data.
     #[error(
         "{folder} contains r-nacos data ({file}) and was not modified; set RNACOS_DATA_DIR to an empty directory, \
          start the server, and run `rnacos import r-nacos {folder}` (docs/migration.md)"
     )]
     ForeignFolder {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// The file by which they were recognised.
+        /// The file that identified the data as r-nacos data.
         file: String,
     },
-    /// The folder contains files of another program.
+    /// The directory contains files of another program.
     #[error(
         "{folder} contains files that do not belong to rnacos ({files}) and was not modified; set RNACOS_DATA_DIR to \
          an empty directory. To import Nacos data, use `rnacos import nacos URL` or `rnacos import mysql` \
          (docs/migration.md)"
     )]
     NotEmpty {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// The first of them.
+        /// Names of the first few foreign files.
         files: String,
     },
-    /// A newer version has written the folder.
+    /// The data directory was written by a newer version.
     #[error(
         "{folder} has storage format {found}, but this version supports formats up to {known}; start the newer \
          version again, or restore a backup created before the upgrade"
     )]
     NewerFormat {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
         /// Version in the FORMAT file.
         found: u32,
@@ -152,53 +153,53 @@ pub enum OpenError {
     FormatDamaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// Description of the corruption.
         reason: &'static str,
     },
-    /// The folder belongs to another node.
+    /// The data directory belongs to another node.
     #[error(
         "{folder} belongs to node {found}, but this node is configured as node {expected}. To continue as node \
          {found}, set RNACOS_RAFT_NODE_ID={found}. To join a cluster as node {expected}, use a separate data \
          directory: set a different RNACOS_DATA_DIR, or move this directory away if its data is no longer needed"
     )]
     OtherNode {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// The node to which it belongs.
+        /// The node that owns the directory.
         found: NodeId,
         /// The node that is starting.
         expected: NodeId,
     },
-    /// A restore into this folder was interrupted.
+    /// A restore into this directory was interrupted.
     #[error(
         "the restore of a backup into {folder} did not finish: run `rnacos restore` again with the same directory"
     )]
     RestoreUnfinished {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
     },
-    /// A backup can only be restored into an empty folder.
+    /// A backup can only be restored into an empty directory.
     #[error(
         "{folder} already contains node data and was not modified: restore into an empty directory (--data-dir), or \
          move this one away first"
     )]
     HoldsData {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
     },
-    /// There is no file at the path of a backup.
+    /// The backup file does not exist.
     #[error("the backup file {path} does not exist; check the path")]
     NoBackup {
         /// The path.
         path: PathBuf,
     },
-    /// The directory has no data of a node.
+    /// The directory contains no node data.
     #[error("the data directory {folder} is empty; check RNACOS_DATA_DIR, and that its volume is mounted")]
     Empty {
         /// The directory.
         folder: PathBuf,
     },
-    /// No file says who the members are.
+    /// No file contains the cluster membership.
     #[error(
         "no cluster member was found in the log, the file `members` or the state in {folder}; restore a backup"
     )]
@@ -219,38 +220,38 @@ pub enum OpenError {
     Backup {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Why the file cannot be read.
         reason: String,
     },
-    /// The operation is not possible in the folder's current stage.
+    /// The operation is not possible in the current initialization stage of the data directory.
     #[error("the data directory {folder} is in stage `{found}`, but this step requires stage `{needed}`")]
     WrongStage {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// The stage it is in.
+        /// The current stage.
         found: &'static str,
-        /// The necessary stage.
+        /// The required stage.
         needed: &'static str,
     },
-    /// The folder has neither a FORMAT file nor a mark, but contains data.
+    /// The directory contains data, but neither a FORMAT file nor a mark.
     #[error(
         "{folder} contains data ({what}) but neither a FORMAT file nor a valid mark file; nothing was changed; if \
          losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the missing files from \
          a backup of this node"
     )]
     UnknownData {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// What was found.
+        /// Description of the data that was found.
         what: String,
     },
-    /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is whole.
+    /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is complete.
     #[error(
         "the mark file in {folder} is missing or corrupt, so the last log entries may have been lost; nothing was \
          changed; this node is the only voter: run `rnacos recover accept-loss` to continue with the current log"
     )]
     MarkLost {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
     },
     /// The log and the mark contain different votes for the same term.
@@ -260,7 +261,7 @@ pub enum OpenError {
          RNACOS_RAFT_JOIN_ADDR; if it is a single node, run `rnacos recover accept-loss`"
     )]
     TwoVotes {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
         /// The term.
         term: Term,
@@ -269,31 +270,31 @@ pub enum OpenError {
         /// The vote in the mark.
         mark: NodeId,
     },
-    /// The only voter of a cluster has lost data. No other node could restore them.
+    /// The only voter of a cluster has lost data, and no other node can restore it.
     #[error(
         "this node is the only voter and may have lost acknowledged writes ({reason}); it does not serve requests in \
          this state; if you have the latest files, restore them; otherwise run `rnacos recover inspect` to see what \
          is missing and `rnacos recover accept-loss` to continue without it, or restore a backup of {folder}"
     )]
     LoneSuspect {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// What was found.
+        /// The evidence of data loss.
         reason: String,
         /// The boot at which the node became suspect.
         since: Boot,
     },
-    /// The only voter of a cluster cannot use its log or its state. No other node could restore them.
+    /// The only voter of a cluster cannot use its log or its state, and no other node can restore them.
     #[error(
         "this node is the only voter, and its data is corrupt: {reason}; nothing was deleted; if you have an intact \
          copy of these files, restore it; otherwise run `rnacos recover inspect` to see what would be lost, then \
          restore a backup or run `rnacos recover accept-loss`"
     )]
     LoneDamaged {
-        /// What was found.
+        /// Description of the corruption.
         reason: String,
     },
-    /// Rows are damaged without which the rest would be wrong or unsafe.
+    /// Essential rows are corrupt. Without them, the remaining state would be incorrect or unsafe.
     #[error(
         "state table {table} is corrupt, and its rows cannot be discarded (docs/storage-format.md); the state was \
          not changed: replace the corrupt file with an intact copy, or restore a backup"
@@ -302,28 +303,28 @@ pub enum OpenError {
         /// Number of the table.
         table: u8,
     },
-    /// `aside/` has nothing to put back under this name.
+    /// The quarantine directory `aside/` contains nothing to restore under this name.
     #[error("{folder} contains no {what}; run `rnacos recover inspect` to list its contents")]
     NotAside {
         /// `aside/`.
         folder: PathBuf,
-        /// What was looked for.
+        /// The name that was not found.
         what: String,
     },
-    /// What would be put back is damaged.
+    /// The quarantined data to be restored is corrupt.
     #[error("the quarantined data is corrupt ({reason}); nothing was changed: {hint}")]
     AsideDamaged {
-        /// What was found.
+        /// Description of the corruption.
         reason: String,
-        /// Whether there is a way to use it.
+        /// Hint on whether the data can still be used.
         hint: &'static str,
     },
-    /// An error of the store while it was being opened.
+    /// A storage error while the store was being opened.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
 
-/// Reason why entries or a piece of a snapshot could not be read.
+/// Reason why entries or a snapshot chunk could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The entry was compacted or does not exist yet.
@@ -334,12 +335,12 @@ pub enum ReadError {
         /// First index of the log.
         first: Index,
     },
-    /// An entry is damaged.
+    /// An entry is corrupt.
     #[error("log entry {index} is corrupt: {source}; stop the node and run `rnacos recover inspect`")]
     Damaged {
         /// Index of the entry.
         index: Index,
-        /// What is wrong.
+        /// The decoding error.
         #[source]
         source: CodecError,
     },
@@ -349,7 +350,7 @@ pub enum ReadError {
 }
 
 impl StorageError {
-    /// True if a write has failed for lack of space, on the volume or within a disk quota.
+    /// Returns whether a write failed because the volume is full or a disk quota is exceeded.
     pub fn is_full(&self) -> bool {
         match self {
             StorageError::Wal { source, .. } | StorageError::State { source, .. } => {
@@ -360,7 +361,8 @@ impl StorageError {
         }
     }
 
-    /// True if the operating system has refused a call. Errors that libraries make of wrong content have no number.
+    /// Returns whether a system call failed. I/O errors that libraries create for invalid content have no OS error
+    /// code.
     pub fn is_of_system(&self) -> bool {
         let cause = match self {
             StorageError::Wal { source, .. } | StorageError::State { source, .. } => source.cause(),
@@ -370,7 +372,7 @@ impl StorageError {
         cause.is_some_and(|cause| cause.raw_os_error().is_some())
     }
 
-    /// True if a full volume may be the cause. fjall does not tell why its worker has failed.
+    /// Returns whether a full volume may be the cause. fjall does not report why its worker failed.
     pub(crate) fn may_be_full(&self) -> bool {
         self.is_full() || matches!(self, StorageError::Wal { source, .. } if source.is_poisoned())
     }

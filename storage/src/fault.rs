@@ -1,12 +1,13 @@
 //! Injection of crashes and I/O errors, for tests.
 //!
 //! The code calls [`Faults`] before every step that makes data durable and before every rename, and also after a step
-//! if a crash at that point is relevant. A released server is built without debug assertions and without
-//! the feature `fault`; there, this does nothing and costs nothing.
+//! if a crash at that point is relevant. In release builds, which have neither debug assertions nor the feature
+//! `fault`, these calls are no-ops.
 
 use std::io;
 
-/// A point at which a test can make the I/O fail, or copy the folder in the state that a crash would leave.
+/// A failpoint, at which a test can make the I/O fail, or copy the data directory in the state that a crash would
+/// leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Point {
     /// The log writer is about to write and sync a batch.
@@ -19,21 +20,21 @@ pub enum Point {
     MarkSync,
     /// The mark is synced.
     MarkSynced,
-    /// Collected rows of the state are about to be written to a table file.
+    /// Buffered state rows are about to be written to a table file.
     StateCommit,
     /// The rows of a run are in table files that are not part of the state yet.
     StateWritten,
-    /// The rows and their applied point are in a synced table file.
+    /// The rows and their applied position are in a synced table file.
     StateStored,
     /// The state tables are about to be synced.
     StateSync,
-    /// A piece of a snapshot is about to be written.
+    /// A snapshot chunk is about to be written.
     SnapshotWrite,
     /// A complete snapshot file is about to be synced.
     SnapshotSync,
     /// A complete and synced snapshot file is about to be renamed to its final name.
     SnapshotRename,
-    /// The file has its final name, but the folder is not synced yet.
+    /// The snapshot file has its final name, but the directory is not synced yet.
     SnapshotRenamed,
     /// A batch of an installation is about to be written.
     InstallWrite,
@@ -41,25 +42,25 @@ pub enum Point {
     InstallBegun,
     /// Some of the rows are replaced.
     InstallPart,
-    /// All rows are replaced, and the applied point is updated.
+    /// All rows are replaced, and the applied position is updated.
     InstallDone,
     /// A small file (FORMAT, memberships) is about to be renamed to its final name.
     FileRename,
-    /// The file has its final name, but the folder is not synced yet.
+    /// The small file has its final name, but the directory is not synced yet.
     FileRenamed,
     /// A journal is about to be truncated by the scanner.
     JournalCut,
-    /// The newest journal is about to be written again during a start.
+    /// The newest journal is about to be rewritten during startup.
     JournalWrittenAgain,
-    /// Step of creating a folder: the mark exists.
+    /// Initialization of a data directory: the mark exists.
     FormationMark,
-    /// Step of creating a folder: `wal/` exists.
+    /// Initialization of a data directory: `wal/` exists.
     FormationWal,
-    /// Step of creating a folder: `state/` exists.
+    /// Initialization of a data directory: `state/` exists.
     FormationState,
 }
 
-/// The function of a test that is called at every [`Point`].
+/// A test callback that is called at every [`Point`].
 pub type Hook = dyn Fn(Point) -> io::Result<()> + Send + Sync;
 
 /// Decides at every [`Point`] whether to fail. By default nothing fails.
@@ -78,7 +79,7 @@ impl Faults {
         }
     }
 
-    /// Fails when `point` is reached for the n-th time, beginning with 0.
+    /// Fails when `point` is reached for the n-th time, counting from 0.
     #[cfg(any(debug_assertions, feature = "fault"))]
     pub fn fail_nth(point: Point, n: usize) -> Faults {
         let visits = std::sync::atomic::AtomicUsize::new(0);

@@ -1,13 +1,13 @@
-//! Problems found while opening a folder, for the log and the operator.
+//! Problems found while opening a data directory, to be logged and shown to the operator.
 
 use std::path::PathBuf;
 
 use raft::{Boot, Index};
 
-/// A problem that was found and handled as its text says.
+/// A problem that was found and handled as its message describes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Finding {
-    /// The usual result of a crash.
+    /// A torn write at the end of a journal, the usual result of a crash.
     #[error(
         "{journal} ended with an incomplete write that was never acknowledged ({reason}); truncated it at byte \
          {offset} and saved a copy in {copy}"
@@ -15,23 +15,23 @@ pub enum Finding {
     TornTail {
         /// The journal.
         journal: PathBuf,
-        /// What is wrong with the batch.
+        /// Why the batch is invalid.
         reason: &'static str,
         /// Offset at which the journal was truncated.
         offset: u64,
         /// Copy of the removed part. The file does not exist if the volume was full.
         copy: PathBuf,
     },
-    /// Data that had been synced are lost.
+    /// Synced data was lost.
     #[error("{journal} is corrupt ({reason}); truncated it at byte {offset} and saved a full copy in {copy}")]
     Damage {
         /// The journal.
         journal: PathBuf,
-        /// What is wrong.
+        /// Description of the corruption.
         reason: &'static str,
         /// Offset at which the journal was truncated.
         offset: u64,
-        /// Copy of the whole journal.
+        /// Copy of the entire journal.
         copy: PathBuf,
     },
     /// This node may have lost entries that it had acknowledged.
@@ -48,13 +48,13 @@ pub enum Finding {
     /// One slot of the mark could not be read. The other one was used.
     #[error("one slot of the mark file was unreadable (torn write); rewriting it")]
     MarkSlot,
-    /// The FORMAT file was missing or damaged and was written again.
+    /// The FORMAT file was missing or corrupt, and was rewritten.
     #[error("the FORMAT file was missing or corrupt; recreating it from the mark file")]
     FormatRestored,
-    /// A file without data of its own was missing or damaged.
+    /// A file that contains no unique data was missing or corrupt, and was rewritten.
     #[error("{0} was missing or corrupt; recreating it")]
     Rewritten(PathBuf),
-    /// A file of another program lay within a database.
+    /// A file of another program was found in a database directory, and was moved.
     #[error("{path} does not belong to rnacos; moved it to {moved}")]
     Stray {
         /// The previous path.
@@ -68,7 +68,7 @@ pub enum Finding {
     /// The interrupted installation of a snapshot was completed.
     #[error("restored the state tables from the snapshot at entry {0}")]
     StateInstalled(Index),
-    /// The state tables could not be used and were moved aside.
+    /// The state tables were unusable and were quarantined.
     #[error("the state tables are unusable ({reason}); moved them to {moved}")]
     StateMoved {
         /// The reason.
@@ -76,7 +76,7 @@ pub enum Finding {
         /// Their new path.
         moved: PathBuf,
     },
-    /// The log could not be used and was moved aside.
+    /// The log was unusable and was quarantined.
     #[error("the log is unusable ({reason}); moved it to {moved}")]
     LogMoved {
         /// The reason.
@@ -84,17 +84,17 @@ pub enum Finding {
         /// The new path.
         moved: PathBuf,
     },
-    /// Rows in a damaged block of the state were given up.
+    /// Rows in a corrupt block of the state were discarded.
     #[error("{table}: the rows from {from} to {to} were unreadable and are lost")]
     RowsLost {
-        /// What the table holds.
+        /// Description of the table's contents.
         table: &'static str,
-        /// The key at which the loss begins.
+        /// First key of the lost range.
         from: String,
-        /// The key at which it ends.
+        /// End key of the lost range.
         to: String,
     },
-    /// The log was restarted after this index.
+    /// The log was reset to start after this index.
     #[error("started a new log after entry {0}")]
     LogRestarted(Index),
     /// Entries at the end of the log were removed.

@@ -1,8 +1,8 @@
-//! The data folder before it is opened: to whom it belongs, and its creation.
+//! The data directory before it is opened: its owner and its initialization.
 //!
-//! A folder is created in three durable steps: first the mark, which identifies the node, then `wal/` and `state/`, and
-//! last the FORMAT file. After a crash between two steps, the next start completes the creation or begins it again. It
-//! only moves files aside if they contain no data.
+//! A data directory is initialized in three durable steps: first the mark, which identifies the node, then `wal/` and
+//! `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes or restarts the
+//! initialization. It only quarantines files that contain no data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::space::{Room, statvfs};
 use crate::table::{Context, Tables};
 use crate::{ClusterId, Opened, Options, codec, membership};
 
-/// Initial contents of a folder.
+/// Initial contents of a data directory.
 #[derive(Default)]
 pub(crate) struct Beginning {
     /// First entry of a new cluster.
@@ -34,47 +34,47 @@ pub(crate) struct Beginning {
 }
 
 impl Beginning {
-    /// Last entry that is synced and committed from the start.
+    /// Last entry that is initially synced and committed.
     fn last(&self) -> LogBase {
         self.first.as_ref().map_or(self.base.base, base_of)
     }
 }
 
-/// A locked data folder.
+/// A locked data directory.
 #[derive(Debug)]
 pub struct Folder {
     pub(crate) paths: Paths,
     pub(crate) lock: Arc<Lock>,
     pub(crate) faults: Faults,
-    /// `None` if the file is missing, or is damaged beside a mark that replaces it.
+    /// `None` if the file is missing, or if it is corrupt and the mark can replace it.
     pub(crate) format: Option<Format>,
     pub(crate) slots: Slots,
 }
 
-/// Progress in creating a folder.
+/// Initialization stage of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// The folder is empty. The node must decide whether to found or to join a cluster.
+    /// The directory is empty. The node must decide whether to bootstrap a cluster or to join one.
     Empty,
-    /// The identity of the node is recorded. [`Folder::finish`] completes the folder.
+    /// The identity of the node is recorded. [`Folder::finish`] completes the initialization.
     Begun {
-        /// The node.
+        /// ID of the node.
         node_id: NodeId,
         /// The random incarnation of the node.
         incarnation: Incarnation,
-        /// The cluster; `None` if a joining node does not know it yet.
+        /// ID of the cluster; `None` if a joining node does not know it yet.
         cluster_id: Option<ClusterId>,
     },
-    /// The folder is complete and can be opened with [`Folder::start`].
+    /// The directory is initialized and can be opened with [`Folder::start`].
     Formed,
 }
 
 impl Folder {
-    /// Locks the folder, creates it if it does not exist, and determines its stage. Changes nothing else.
+    /// Locks the directory, creates it if it does not exist, and determines its stage. Changes nothing else.
     ///
     /// # Errors
-    /// The folder is in use, unreadable, belongs to r-nacos or to a newer version, or contains unknown data. Each text
-    /// says what to do.
+    /// The directory is in use or unreadable, belongs to r-nacos or to a newer version, or contains unknown data. Each
+    /// message says what to do.
     pub fn open(dir: impl AsRef<Path>) -> Result<Folder, OpenError> {
         Folder::open_with(dir, Faults::default())
     }
@@ -99,7 +99,7 @@ impl Folder {
     /// Like [`Folder::open`], for read-only access. Works on volumes that are mounted read-only.
     ///
     /// # Errors
-    /// As [`Folder::open`]. A missing folder is not created.
+    /// As [`Folder::open`]. A missing directory is not created.
     pub(crate) fn open_read_only(dir: impl AsRef<Path>) -> Result<Folder, OpenError> {
         let paths = Paths {
             root: dir.as_ref().to_owned(),
@@ -116,7 +116,7 @@ impl Folder {
         Folder::read(paths, lock, faults)
     }
 
-    /// Determines from its files to whom the folder belongs.
+    /// Determines the owner of the directory from its files.
     pub(crate) fn read(paths: Paths, lock: Lock, faults: Faults) -> Result<Folder, OpenError> {
         let slots = Slots::read(&paths.mark())?;
         let has_started = matches!(slots, Slots::Read { mark, .. } if mark.boot.0 > 0);
@@ -133,10 +133,10 @@ impl Folder {
         })
     }
 
-    /// The progress in creating the folder.
+    /// Returns the initialization stage of the directory.
     ///
     /// # Errors
-    /// [`OpenError::UnknownData`] if there is neither a FORMAT file nor a mark, but data.
+    /// [`OpenError::UnknownData`] if there is data, but neither a FORMAT file nor a mark.
     pub fn stage(&self) -> Result<Stage, OpenError> {
         if self.format.is_some() {
             return Ok(Stage::Formed);
@@ -155,11 +155,11 @@ impl Folder {
         }
     }
 
-    /// Durably records the identity of this node. Only possible in an empty folder. Remains of an interrupted creation
-    /// are moved aside.
+    /// Durably records the identity of this node. The directory must be empty. Remains of an interrupted initialization
+    /// are quarantined.
     ///
     /// # Errors
-    /// The folder is in another stage, or the disk failed.
+    /// The directory is in another stage, or the disk failed.
     pub fn begin(
         &mut self,
         node_id: NodeId,
@@ -183,11 +183,11 @@ impl Folder {
         self.fault(Point::FormationMark)
     }
 
-    /// Creates `wal/`, `state/` and at last the FORMAT file. A founding node provides the first membership, which
+    /// Creates `wal/`, `state/` and finally the FORMAT file. A bootstrap node provides the first membership, which
     /// becomes entry 1 of term 1. A joining node provides none and starts with an empty log.
     ///
     /// # Errors
-    /// The folder is in another stage, contains unexpected data, or the disk failed.
+    /// The directory is in another stage or contains unexpected data, or the disk failed.
     pub fn finish(
         &mut self,
         cluster_id: ClusterId,
@@ -254,20 +254,20 @@ impl Folder {
         Ok(())
     }
 
-    /// Opens a complete folder: checks everything, repairs the results of a crash, and begins a new boot.
+    /// Opens an initialized directory: runs all checks, performs crash recovery, and starts a new boot.
     ///
     /// # Errors
-    /// See [`OpenError`]; each text says what to do.
+    /// See [`OpenError`]; each message says what to do.
     pub fn start(self, options: Options) -> Result<Opened, OpenError> {
         open::open(self, options, Mode::Normal)
     }
 
-    /// Called when other nodes have seen a later start of this folder, with the number `seen`. So the folder is an
-    /// older copy, and everything acknowledged after the copy is missing. Durably marks the node as suspect, and makes
-    /// sure that the next start gets an unused boot number.
+    /// Called when other nodes have seen a later boot of this node, with the number `seen`. The directory is then an
+    /// older copy, and is missing everything that was acknowledged after the copy was taken. Durably marks the node as
+    /// suspect, and ensures that the next startup gets an unused boot number.
     ///
     /// # Errors
-    /// The folder has no readable mark, or the disk failed.
+    /// The directory has no readable mark, or the disk failed.
     pub fn mark_old_copy(self, seen: Boot) -> Result<(), OpenError> {
         let Slots::Read { mark, sequence, .. } = self.slots else {
             return Err(OpenError::MarkLost {
@@ -294,7 +294,7 @@ impl Folder {
         }
     }
 
-    /// What the tables of this folder need.
+    /// Creates the context for the state tables of this directory.
     pub(crate) fn context(&self, room: Arc<Room>) -> Context {
         Context {
             paths: self.paths.clone(),
@@ -304,8 +304,7 @@ impl Folder {
         }
     }
 
-    /// Creates the log. It always contains a hard state and a base, so if one of them is missing later, the log is
-    /// damaged.
+    /// Creates the log. It always contains a hard state and a base, so if either is missing later, the log is corrupt.
     fn make_wal(&self, beginning: &Beginning) -> Result<(), StorageError> {
         let wal = Wal::open(&self.paths.wal(), &self.lock, false)?;
         let EntryId { term, index: commit } = beginning.last().id;
@@ -325,7 +324,7 @@ impl Folder {
         })
     }
 
-    /// Refuses `wal/` and `state/` if they contain more than an interrupted creation can leave.
+    /// Rejects `wal/` and `state/` if they contain more than an interrupted initialization can leave behind.
     fn refuse_data(&self) -> Result<(), OpenError> {
         match data_in(&self.paths)? {
             Some(what) => Err(OpenError::UnknownData {
@@ -365,7 +364,7 @@ fn founding_entry(configuration: &Configuration) -> Entry {
     Entry::seal(id, EntryKind::Configuration, configuration.encode(), Checksum(0))
 }
 
-/// Describes the data in the folder that an interrupted creation does not explain.
+/// Describes any data in the directory that cannot come from an interrupted initialization.
 pub(crate) fn data_in(paths: &Paths) -> Result<Option<String>, StorageError> {
     for (folder, name) in [(paths.wal(), "wal"), (paths.state(), "state")] {
         if has_tables(&folder)? {
@@ -377,7 +376,7 @@ pub(crate) fn data_in(paths: &Paths) -> Result<Option<String>, StorageError> {
             let scan = journal::scan_items(&content, &mut |item| {
                 more |= name == "state" || !is_formation_item(&item);
             });
-            // A crash during the creation can leave one damaged batch, but nothing after it.
+            // A crash during initialization can leave one corrupt batch, but nothing after it.
             if more || scan.bad.is_some_and(|bad| bad.batches_after > 0) {
                 return Ok(Some(format!("{name}/ has entries")));
             }
@@ -398,7 +397,7 @@ fn is_formation_item(item: &journal::Item<'_>) -> bool {
     }
 }
 
-/// Returns whether any keyspace except fjall's own (number 0) has a table file.
+/// Returns whether any keyspace except fjall's internal one (number 0) has a table file.
 pub(crate) fn has_tables(database: &Path) -> Result<bool, StorageError> {
     for keyspace in dir::list(&database.join("keyspaces"))? {
         let is_ours = dir::file_number(&keyspace).is_some_and(|number| number > 0);

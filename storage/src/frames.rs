@@ -1,9 +1,9 @@
-//! An append-only file of frames whose end may be lost.
+//! An append-only file of frames whose tail may be lost.
 //!
-//! It is for data that are useful after a restart but not essential. Frames are not synced: a killed process loses none
+//! It is for data that is useful after a restart but not essential. Frames are not synced: a killed process loses none
 //! of them, but a power failure can lose the newest ones. A frame consists of its length (not 0) and its crc32, each a
-//! little-endian u32, and its bytes. Reading ends at the first damaged or incomplete frame, and appending continues
-//! there.
+//! little-endian u32, and its payload. Reading stops at the first corrupt or incomplete frame, and appending continues
+//! from there.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
@@ -14,7 +14,7 @@ use bytes::{Buf, Bytes};
 const MAGIC: &[u8; 8] = b"rnacosFR";
 const HEAD_BYTES: u64 = 8;
 
-/// Maximum size of a frame in bytes. A larger length field is treated as damage.
+/// Maximum size of a frame in bytes. A larger length field is treated as corruption.
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
 /// A file open for appending.
@@ -28,11 +28,11 @@ pub struct FrameFile {
 }
 
 impl FrameFile {
-    /// Opens the file at `path` for appending and calls `read` with each of its frames. `None` if the file does not
-    /// exist or is of another kind. Anything after the last complete frame is removed. Blocks.
+    /// Opens the file at `path` for appending and calls `read` with each of its frames. Returns `None` if the file does
+    /// not exist or is not a frame file. Truncates the file after the last complete frame. Performs blocking I/O.
     ///
     /// # Errors
-    /// A failure of the disk.
+    /// An I/O error.
     pub fn open(path: &Path, mut read: impl FnMut(Bytes)) -> io::Result<Option<FrameFile>> {
         let mut file = match OpenOptions::new().read(true).write(true).open(path) {
             Ok(file) => file,
@@ -62,10 +62,11 @@ impl FrameFile {
         }))
     }
 
-    /// Creates an empty file that replaces the one at `path` when [`FrameFile::publish`] is called. Blocks.
+    /// Creates an empty file that replaces the one at `path` when [`FrameFile::publish`] is called. Performs blocking
+    /// I/O.
     ///
     /// # Errors
-    /// A failure of the disk.
+    /// An I/O error.
     pub fn draft(path: &Path) -> io::Result<FrameFile> {
         let mut draft = path.as_os_str().to_owned();
         draft.push(".tmp");
@@ -80,10 +81,10 @@ impl FrameFile {
         })
     }
 
-    /// Appends frames with a single write. Blocks.
+    /// Appends frames with a single write. Performs blocking I/O.
     ///
     /// # Errors
-    /// A failure of the disk, or a frame that is empty or too long. The file cannot be used any more.
+    /// An I/O error, or a frame that is empty or too long. The file is unusable afterwards.
     pub fn append(&mut self, frames: &[Bytes]) -> io::Result<()> {
         let mut out = Vec::with_capacity(frames.iter().map(|frame| frame.len() + 8).sum());
         for frame in frames {
@@ -100,10 +101,10 @@ impl FrameFile {
         Ok(())
     }
 
-    /// Replaces the previous file by this one. After a power failure, one of the two exists. Blocks.
+    /// Replaces the previous file with this one. After a power failure, one of the two exists. Performs blocking I/O.
     ///
     /// # Errors
-    /// A failure of the disk. The previous file may still be there.
+    /// An I/O error. The previous file may still be in place.
     pub fn publish(&mut self) -> io::Result<()> {
         if let Some(draft) = self.draft.take() {
             self.file.sync_all()?;

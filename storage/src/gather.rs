@@ -1,9 +1,9 @@
-//! Applied rows that are not in fjall yet.
+//! The write buffer: applied rows that are not stored in fjall yet.
 //!
-//! A single owner writes to a gather, commit after commit, until it is sealed. After that it is only read, and it is
-//! dropped when its rows are stored. Rows are only appended, and their values stay in the buffer of their commit. So a
-//! view is just the number of rows that existed when it was opened. Of several rows with one key, only the newest is
-//! stored.
+//! A single owner writes commits to a write buffer until the buffer is sealed. After that it is read-only, and it is
+//! dropped once its rows are stored. Rows are only appended, and their values stay in the allocation of their commit.
+//! So a view is just the number of rows that existed when it was opened. Of several rows with the same key, only the
+//! newest is stored.
 
 #![expect(
     clippy::indexing_slicing,
@@ -25,27 +25,29 @@ use crate::secret_hash::SecretHash;
 /// Approximate memory for a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
 
-/// Size counted for each commit, so that commits without rows are stored eventually as well. The log is kept until they
-/// are.
+/// Size counted for each commit, so that commits without rows are eventually stored too. The log is retained until
+/// then.
 const COMMIT_OVERHEAD_BYTES: usize = 64;
 
-/// Replaced rows are not stored, but stay in memory. With them, a gather may take this many times its size.
+/// Overwritten rows are not stored, but stay in memory. Including them, a write buffer may use this multiple of its
+/// nominal size.
 const MEMORY_FACTOR: usize = 2;
 
-/// In place of a number of rows: all that exist.
+/// Sentinel row count that means all rows.
 const ALL: usize = usize::MAX;
 
 /// A key and its new value; `None` for a removed row.
 pub(crate) type RowChange = (Bytes, Option<Bytes>);
 
-/// Complete keys from `start` on and below `end`. With an end, they are all in the table of `start`.
+/// A range of complete keys from `start` (inclusive) to `end` (exclusive). If there is an end, all keys are in the
+/// table of `start`.
 #[derive(Clone, Debug)]
 pub(crate) struct KeyRange {
     pub(crate) start: Bytes,
     pub(crate) end: Option<Bytes>,
 }
 
-/// Rows written by consecutive commits.
+/// A write buffer with the rows of consecutive commits.
 #[derive(Debug, Default)]
 pub(crate) struct Gather {
     rows: RwLock<Rows>,
@@ -53,27 +55,27 @@ pub(crate) struct Gather {
 
 #[derive(Debug, Default)]
 struct Rows {
-    /// In the order in which they were written. The position of a row is its *number*.
+    /// Rows in write order. The position of a row is its *number*.
     rows: Vec<Row>,
-    /// Each key once.
+    /// The bytes of all distinct keys, concatenated.
     keys: Vec<u8>,
     /// The values of each commit.
     values: Vec<Bytes>,
     /// Number of the newest row of each key. A hash table, because nearly all rows are only written and looked up.
     newest: HashTable<usize>,
     hasher: SecretHash,
-    /// Ordered keys of the tables that were scanned. Maintained from the first scan of a table on.
+    /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
     /// Size of the newest rows.
     bytes: usize,
-    /// Size of the rows that were replaced.
+    /// Size of the overwritten rows.
     replaced_bytes: usize,
 }
 
 #[derive(Clone, Debug)]
 struct Row {
     places: Places,
-    /// Which of the buffers has the value.
+    /// Index of the commit whose buffer contains the value.
     commit: usize,
     /// Number of the row that this one has replaced; [`ALL`] for none.
     older: usize,
@@ -144,7 +146,7 @@ impl Rows {
         Some(self.rows[number].value(&self.values))
     }
 
-    /// The changes of those keys of a scanned table that lie in a range, among the first `count` rows.
+    /// The changes within a key range of a scanned table, among the first `count` rows.
     fn in_range(&self, keys: &BTreeSet<Bytes>, start: &[u8], end: &[u8], count: usize) -> Vec<RowChange> {
         keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded))
             .take_while(|key| key.as_ref() < end)
@@ -154,7 +156,8 @@ impl Rows {
 }
 
 impl Gather {
-    /// An empty gather with capacity for as many rows as this one has, because the next one usually gets about as many.
+    /// Creates an empty write buffer with capacity for as many rows as this one has, because the next one usually gets
+    /// about as many.
     pub(crate) fn next(&self) -> Gather {
         let full = self.read();
         let with_spare = |len: usize| len + len / 8;
@@ -170,7 +173,7 @@ impl Gather {
 
     /// Writes the rows of a commit. If several have the same key, the last one wins.
     ///
-    /// Returns how full the gather is: its size, or a part of its memory if that is more.
+    /// Returns the fill level of the write buffer: its size, or a fraction of its memory use if that is larger.
     pub(crate) fn put(&self, mut changes: Changes) -> usize {
         changes.values.shrink_to_fit();
         let mut rows = self.write();
@@ -197,11 +200,11 @@ impl Gather {
         self.in_range_among(range, ALL)
     }
 
-    /// Up to `most` keys, chosen at random, and the number of all keys.
+    /// Returns up to `most` random keys, and the total number of keys.
     pub(crate) fn sample(&self, most: usize) -> (Vec<Bytes>, usize) {
         let rows = self.read();
         let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
-        // The hash is secret, so the order of the table has nothing to do with the keys.
+        // The hash function is randomly seeded, so the iteration order is independent of the keys.
         (
             rows.newest.iter().take(most).map(key).collect(),
             rows.newest.len(),
@@ -241,7 +244,7 @@ impl Gather {
             tables[usize::from(row.key(&keys)[0])].push(row.clone());
         }
         drop(rows);
-        // Each table is sorted alone, because that takes no time for those that are written in order.
+        // Sort each table separately, because that is very fast for tables that are written in key order.
         for table in &mut tables {
             table.sort_unstable_by(|a, b| a.key(&keys).cmp(b.key(&keys)));
         }
@@ -268,11 +271,11 @@ impl Gather {
     }
 }
 
-/// A gather as of one commit.
+/// A view of a write buffer as of one commit.
 #[derive(Debug)]
 pub(crate) struct GatherView {
     gather: Arc<Gather>,
-    /// Number of the rows that it sees.
+    /// Number of rows that are visible in the view.
     count: usize,
     bytes: usize,
 }
@@ -324,7 +327,7 @@ mod tests {
         }
     }
 
-    /// Views, scans and lookups after random changes agree with a plain map of each moment.
+    /// After random changes, views, scans and lookups match a reference map at each point in time.
     #[test]
     fn random_histories_look_like_maps() {
         for seed in 0..200u64 {

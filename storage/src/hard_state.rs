@@ -1,6 +1,6 @@
 //! Records of the keyspace `hard`: term, vote, commit index and boot number, and the base of the log.
 //!
-//! They have a keyspace of their own. In that of the log entries, they could be deleted together with the oldest
+//! They have a separate keyspace. In the keyspace of the log entries, they could be deleted together with the oldest
 //! entries, or prevent those from being deleted.
 
 use bytes::{BufMut, Bytes};
@@ -18,7 +18,7 @@ use crate::log::log_base;
 /// | 9 | 8 | vote, 0 for none |
 /// | 17 | 8 | commit |
 /// | 25 | 8 | boot |
-/// | 33 | 4 | crc32 of the bytes before |
+/// | 33 | 4 | crc32 of the preceding bytes |
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HardRecord {
     pub(crate) hard_state: HardState,
@@ -54,7 +54,7 @@ impl HardRecord {
     }
 }
 
-/// The last entry before the log, and the membership in force at that entry.
+/// The last entry before the log, and the membership in effect at that entry.
 ///
 /// | offset | bytes | field |
 /// |---|---|---|
@@ -62,9 +62,9 @@ impl HardRecord {
 /// | 1 | 8 | index |
 /// | 9 | 8 | term |
 /// | 17 | 4 | checksum of that entry |
-/// | 21 | 8 | index since which the membership is in force |
+/// | 21 | 8 | index at which the membership took effect |
 /// | 29 | n | membership; empty when none is known |
-/// | 29 + n | 4 | crc32 of the bytes before |
+/// | 29 + n | 4 | crc32 of the preceding bytes |
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BaseRecord {
     pub(crate) base: LogBase,

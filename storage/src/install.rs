@@ -1,4 +1,4 @@
-//! Replacing the rows of the state tables by a snapshot.
+//! Snapshot installation: replaces the rows of the state tables with those of a snapshot.
 
 use bytes::Bytes;
 use raft::LogBase;
@@ -13,14 +13,14 @@ use crate::store::Store;
 use crate::table::{INSTALLING_KEY, Rows, Tables};
 
 impl Tables {
-    /// Replaces all rows by those of a snapshot.
+    /// Replaces all rows with those of a snapshot.
     ///
-    /// First all collected rows are stored. Then the differences are written into one run of table files, which becomes
-    /// visible and durable atomically. After a crash before that, the previous rows remain, and the next open installs
-    /// the file again if the log needs it.
+    /// First flushes all buffered rows. Then writes the diff into one run of table files, which becomes visible and
+    /// durable atomically. After a crash before that point, the previous rows remain, and the next open installs the
+    /// file again if the log requires it.
     ///
     /// # Errors
-    /// The snapshot is damaged, there is not enough disk space, or the disk failed.
+    /// The snapshot is corrupt, there is not enough disk space, or the disk failed.
     pub fn install(&self, file: &SnapshotFile) -> Result<LogBase, StorageError> {
         let point = file.point();
         let unfinished = self.installing()?.is_some();
@@ -63,8 +63,8 @@ impl Tables {
     }
 }
 
-/// The changes that turn the present rows into those of a snapshot, ascending. Both lists are read in parallel. Rows
-/// missing in the snapshot are removed, different ones are written, and equal ones are not touched.
+/// Iterates in key order over the changes that turn the current rows into those of a snapshot. Both inputs are read in
+/// lockstep. Rows missing from the snapshot are removed, different ones are written, and equal ones are skipped.
 struct Difference<'a, T> {
     store: &'a Store,
     here: Rows,
@@ -117,8 +117,8 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Diff
     }
 }
 
-/// Writes rows as earlier versions did, for tests with folders of those versions: one batch at a time through fjall's
-/// journal, without syncing.
+/// Writes rows like earlier versions, for tests with data directories of those versions: one batch at a time through
+/// fjall's journal, without syncing.
 #[cfg(any(debug_assertions, feature = "fault"))]
 mod journaled {
     use bytes::Bytes;
@@ -131,7 +131,7 @@ mod journaled {
     use crate::table::{APPLIED_KEY, INSTALLING_KEY, Tables, encode_applied};
 
     impl Tables {
-        /// Marks the tables as being replaced by the snapshot at `point` and stops there.
+        /// Marks the tables as being replaced by the snapshot at `point`, without installing any rows.
         ///
         /// # Errors
         /// A failed write.

@@ -1,26 +1,26 @@
 //! Every use of an item that fjall or lsm-tree hides from its documentation.
 //!
-//! No release promises to keep these items or their behaviour, so both crates are pinned to exact versions. Each
-//! assumption below has a test in `internals/tests.rs`, which fails if another version behaves otherwise. The formats of
-//! fjall's files are the subject of `journal.rs` and `database/manifest.rs`.
+//! These items and their behaviour have no stability guarantee, so both crates are pinned to exact versions. Each
+//! assumption below has a test in `internals/tests.rs`, which fails if another version behaves differently. For fjall's
+//! file formats, see `journal.rs` and `database/manifest.rs`.
 //!
 //! | item | assumption |
 //! |---|---|
-//! | `worker_threads_unchecked(0)` | Without a worker, fjall writes no table by itself. |
+//! | `worker_threads_unchecked(0)` | Without a worker, fjall writes no tables in the background. |
 //! | `write_buffer_size` | It counts the memtables, also recovered ones, until the worker has written them. |
 //! | `active_memtable`, `sealed_memtable_count`, `rotate_memtable` | The worker writes a sealed memtable. |
 //! | `current_version` | It lists the tables by level. Level 0 has one run for each ingestion. |
 //! | `major_compact` | It leaves only live rows, in the last level. If it fails, the old tables stay valid. |
-//! | `compact` | It makes one step of the given strategy. |
-//! | `drop_range` | It drops only tables that lie wholly in the range. |
+//! | `compact` | It runs one step of the given strategy. |
+//! | `drop_range` | It drops only tables that are entirely within the range. |
 //! | `snapshot_tracker`, `get_version_history_lock` | Replaced tables are deleted when no snapshot needs them. |
 //! | `next_table_id` | Tables that are written later have this number or a higher one. |
 //!
 //! Two more assumptions concern documented calls: an ingestion first writes the memtable into a table, and a manifest
 //! can list at most [`RUNS_LISTED_MAX`] runs.
 //!
-//! NOTE: lsm-tree holds a lock of the whole keyspace while it syncs a manifest. Reads and writes of that keyspace wait
-//! for these five syncs.
+//! NOTE: lsm-tree locks the entire keyspace while it syncs a manifest. Reads and writes of that keyspace wait for these
+//! five syncs.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ use std::time::{Duration, SystemTime};
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, DatabaseBuilder, Keyspace, Snapshot};
 
-/// Maximum number of runs. A manifest counts them in one byte, and is unreadable with more.
+/// Maximum number of runs. A manifest stores the count in one byte, and becomes unreadable if there are more.
 pub(crate) const RUNS_LISTED_MAX: usize = 255;
 
 /// Maximum size of a merged table.
@@ -75,18 +75,18 @@ impl Tree {
         }
     }
 
-    /// A consistent view. Replaced tables stay on the disk while it lives.
+    /// A consistent view. Replaced tables stay on disk until it is dropped.
     pub(crate) fn snapshot(&self) -> Snapshot {
         let _opening = self.opening();
         self.db.snapshot()
     }
 
-    /// Size of the memtable that takes the writes.
+    /// Size of the active memtable.
     pub(crate) fn memtable_bytes(&self) -> u64 {
         self.keyspace.tree.active_memtable().size()
     }
 
-    /// Number of memtables that wait for the worker.
+    /// Number of sealed memtables that are waiting to be flushed.
     pub(crate) fn sealed_memtables(&self) -> usize {
         self.keyspace.sealed_memtable_count()
     }
@@ -113,7 +113,7 @@ impl Tree {
         }
     }
 
-    /// Number of the manifest that this process uses. It rises with every change of the tables.
+    /// Number of the manifest that this process uses. It increases with every change to the tables.
     pub(crate) fn manifest_number(&self) -> u64 {
         self.keyspace.tree.current_version().id()
     }
@@ -127,7 +127,7 @@ impl Tree {
         self.replace_tables(|watermark| self.keyspace.tree.major_compact(TABLE_BYTES, watermark))
     }
 
-    /// Makes one step of fjall's strategy, which merges runs from this number on. There may be nothing to do.
+    /// Runs one step of fjall's leveled strategy, which merges runs once there are at least `runs_due`. May be a no-op.
     pub(crate) fn merge_leveled(&self, runs_due: u8) -> fjall::Result<()> {
         let strategy = Arc::new(Leveled::default().with_l0_threshold(runs_due));
         self.replace_tables(|watermark| self.keyspace.tree.compact(strategy, watermark))
@@ -155,7 +155,8 @@ impl Tree {
     }
 
     fn replace_tables(&self, replace: impl FnOnce(u64) -> lsm_tree::Result<()>) -> fjall::Result<()> {
-        // A table's file is deleted with the last reference to it. This one ends outside of the keyspace's lock.
+        // A table's file is deleted when its last reference is dropped. Hold one, so that this happens outside the
+        // keyspace's lock.
         let _before = self.keyspace.tree.current_version();
         replace(self.watermark())?;
         self.release_replaced()

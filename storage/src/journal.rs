@@ -1,9 +1,9 @@
 //! The scanner, which checks the journals of fjall 3.1 before fjall reads them.
 //!
 //! fjall's own recovery truncates journals in place, often without an error. After a zeroed sector in the middle, it
-//! silently drops all later batches. It does not detect a flipped bit in a sequence number. And it refuses a torn last
+//! silently drops all later batches. It does not detect a flipped bit in a sequence number. And it rejects a torn last
 //! batch whose end was written before its middle, although such a batch is harmless. So the scanner reads every journal
-//! first, without changing it, and fjall only gets intact journals.
+//! first, without modifying it, and fjall only opens intact journals.
 //!
 //! The format (fjall 3.1.13, `src/journal/entry.rs`; a test fails when it changes), little-endian:
 //!
@@ -14,15 +14,15 @@
 //! | clear | 4, keyspace u64 |
 //! | end | 3, xxh3-64 of all items u64, `FJL` 3 |
 //!
-//! The checksum does not cover the start. Sequence numbers are checked by their order instead: a wrong one either
-//! breaks the order, which is detected, or preserves it and has no effect.
+//! The checksum does not cover the start marker. Sequence numbers are checked by their order instead: a wrong one
+//! either breaks the order, which is detected, or preserves it and has no effect.
 //!
-//! **Damage or torn write.** In `wal/`, batch N+1 is only written after the sync of batch N has returned. So if a bad
-//! batch is followed by an intact one or by a later journal, it had been synced, and this is damage. If nothing follows
-//! it in the newest journal, it was being written during a crash and was never acknowledged. In `state/`, writes are
-//! not synced individually, and pages reach the disk in any order. There the rows end at a bad batch in the newest
-//! journal, and the rest is restored from the log. Older journals were synced, so a bad batch in them is damage, and so
-//! is a wrong order of intact batches.
+//! **Corruption or torn write.** In `wal/`, batch N+1 is only written after the sync of batch N has returned. So if an
+//! invalid batch is followed by an intact one or by a later journal, it had been synced, and this is corruption. If
+//! nothing follows it in the newest journal, it was being written during a crash and was never acknowledged. In
+//! `state/`, writes are not synced individually, and pages reach the disk in any order. There, the rows end at an
+//! invalid batch in the newest journal, and the rest is restored from the log. Older journals were synced, so an
+//! invalid batch in them is corruption, and so are intact batches in the wrong order.
 
 use std::fs::File;
 use std::io;
@@ -48,40 +48,40 @@ const START_BYTES: usize = 13;
 /// for 146 years.
 const SEQUENCE_MAX: u64 = 1 << 62;
 
-/// Maximum distance between the sequence numbers of two consecutive batches. Changes of tables use sequence numbers as
-/// well, but never so many.
+/// Maximum gap between the sequence numbers of two consecutive batches. Table changes also consume sequence numbers,
+/// but never this many.
 const SEQUENCE_LEAP_MAX: u64 = 1 << 32;
 
-/// Maximum cost of the search for a later batch, as a multiple of the searched bytes. Only bytes crafted to look like
-/// nested batches reach it. They are then treated as damage, which is the safe choice.
+/// Maximum cost of the search for a later batch, as a multiple of the searched bytes. Only input crafted to look like
+/// nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
 const SEARCH_WORK_MAX: usize = 16;
 
-/// Size of the pieces in which files are read.
+/// Size of the chunks in which files are read.
 const READ_BYTES: usize = 1 << 20;
 
-/// Contents of a journal.
+/// Result of scanning a journal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scan {
-    /// Number of intact batches from the start on.
+    /// Number of consecutive intact batches at the start of the journal.
     pub batches: u64,
-    /// End of these batches, in bytes.
+    /// Offset of the end of the intact batches, in bytes.
     pub valid_bytes: u64,
-    /// Sequence numbers of the first and last of these batches.
+    /// Sequence numbers of the first and last intact batch.
     pub sequences: Option<(u64, u64)>,
-    /// The first bad batch, unless only zeros follow.
+    /// The first invalid batch, unless only zeros follow the intact ones.
     pub bad: Option<Bad>,
 }
 
-/// The first bad batch of a journal.
+/// The first invalid batch of a journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bad {
-    /// What is wrong.
+    /// Why the batch is invalid.
     pub reason: &'static str,
-    /// Number of intact batches from its first byte on, in any order. Includes the bad batch itself if only its
-    /// sequence number is wrong. 1 if the search was given up.
+    /// Number of intact batches at or after this one, in any order. Includes this batch if only its sequence number is
+    /// wrong. 1 if the search was aborted.
     pub batches_after: u64,
-    /// Whether the batch is intact except for the order: its sequence number, or that of an earlier batch, is damaged.
-    /// A torn write cannot cause this, because the end of the start marker is next to the items.
+    /// Whether the batch is intact but out of order: its sequence number, or that of an earlier batch, is corrupt. A
+    /// torn write cannot cause this, because the end of the start marker is adjacent to the items.
     pub is_out_of_order: bool,
     /// End of the non-zero bytes.
     pub ends_at: u64,
@@ -105,7 +105,7 @@ pub fn scan(bytes: &[u8]) -> Scan {
     scan_items(bytes, &mut |_| {})
 }
 
-/// Like [`scan`]. Calls `on_item` with the operations of every intact batch before the first bad one.
+/// Like [`scan`], but calls `on_item` with the operations of every intact batch before the first invalid one.
 pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
     scan_on(Scan::default(), bytes, on_item)
 }
@@ -143,7 +143,8 @@ fn scan_on<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>
     }
 }
 
-/// Scans a journal file. Only one batch is in memory at a time, or everything from the first bad one on.
+/// Scans a journal file. Keeps only one batch in memory at a time, or the rest of the file after the first invalid
+/// batch.
 fn scan_file(path: &Path) -> Result<Scan, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
@@ -175,10 +176,10 @@ impl Scan {
     }
 }
 
-/// Appends a piece of a file that begins at `position` of `content`, without the zeros at its end.
+/// Appends a file chunk at `position` of `content`, without its trailing zeros.
 fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
     if let Some(last) = bytes.iter().rposition(|byte| *byte != 0) {
-        // Does not truncate: the position is within the file, whose contents fit into memory.
+        // The cast is lossless: the position is within the file, whose contents fit into memory.
         content.resize(position as usize, 0);
         content.extend_from_slice(bytes.get(..=last).unwrap_or_default());
     }
@@ -187,7 +188,8 @@ fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
 /// Length up to the last non-zero byte. Journals are created with their full size and filled with zeros.
 fn content_length(bytes: &[u8]) -> usize {
     if bytes.first().is_some_and(|first| *first != 0) {
-        // Within a journal, a batch usually begins here, and the end need not be searched for.
+        // Fast path: in the middle of a journal, a batch usually starts here, so there is no need to search for the
+        // end.
         if parse_start(bytes).is_some() {
             return bytes.len();
         }
@@ -298,9 +300,9 @@ fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) {
 
 /// Counts the intact batches in `bytes`, at any offset.
 ///
-/// NOTE: The order of their sequence numbers is ignored. If a sequence number is damaged and becomes higher, all later
-/// batches are out of order, although they were synced. A torn write never leaves a complete batch, because the start
-/// marker ends directly before the items covered by the checksum.
+/// NOTE: The order of their sequence numbers is ignored. If corruption increases a sequence number, all later batches
+/// are out of order, although they were synced. A torn write never leaves a complete batch, because the start marker
+/// ends directly before the items covered by the checksum.
 fn batches_in(bytes: &[u8]) -> u64 {
     let mut work_left = bytes
         .len()
@@ -397,15 +399,15 @@ pub enum Database {
 impl Database {
     /// Returns whether the newest journal may be truncated before this batch, regardless of what follows it.
     ///
-    /// NOTE: This is not allowed if the order is broken. A damaged sequence number that became higher would take
-    /// precedence over newer rows in table files. An old applied point could then reappear above newer rows, and the
+    /// NOTE: This is not allowed if the batch is out of order. A sequence number that corruption has increased would
+    /// take precedence over newer rows in table files. An old applied position could then shadow newer rows, and the
     /// log would be applied to them again.
     fn is_ended_by(self, bad: &Bad) -> bool {
         self == Database::State && !bad.is_out_of_order
     }
 }
 
-/// Necessary repairs of a folder's journals before fjall may open it.
+/// Repairs that the journals of a database need before fjall may open it.
 #[derive(Clone, Debug, Default)]
 pub struct FolderScan {
     /// Journals with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the log
@@ -413,7 +415,7 @@ pub struct FolderScan {
     pub torn: Vec<Cut>,
     /// Journals that have lost synced data.
     pub damaged: Vec<Cut>,
-    /// Descriptions of further damage.
+    /// Descriptions of additional corruption.
     pub missing: Vec<String>,
     /// Number of intact batches in all journals.
     pub batches: u64,
@@ -428,19 +430,19 @@ pub struct Cut {
     pub offset: u64,
     /// End of the non-zero bytes.
     pub ends_at: u64,
-    /// What is wrong at the offset.
+    /// Why the batch at the offset is invalid.
     pub reason: &'static str,
     /// See [`Bad::batches_after`].
     pub batches_after: u64,
 }
 
 impl FolderScan {
-    /// Returns whether synced data are lost.
+    /// Returns whether synced data was lost.
     pub fn is_damaged(&self) -> bool {
         !self.damaged.is_empty() || !self.missing.is_empty()
     }
 
-    /// Describes the damage in a sentence.
+    /// Describes the corruption in one sentence.
     pub fn describe(&self) -> String {
         let cuts = self.damaged.iter().map(|cut| {
             let name = cut
@@ -463,10 +465,10 @@ impl FolderScan {
     }
 }
 
-/// Scans the journals of a database folder without changing them.
+/// Scans the journals in a database directory without modifying them.
 ///
 /// # Errors
-/// A folder or file that cannot be read.
+/// A directory or file cannot be read.
 pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, StorageError> {
     let mut result = FolderScan::default();
     let journals = journals(folder)?;
@@ -558,8 +560,8 @@ pub(crate) fn write_again(folder: &Path, faults: &Faults) -> Result<(), StorageE
     file.sync_all().map_err(error)
 }
 
-/// Copies the part after `cut.offset` (in case of damage, the whole journal) into `aside/`, truncates the journal, and
-/// syncs the file and the folder. Returns the path of the copy.
+/// Copies the part after `cut.offset` (the entire journal if it is corrupt) into `aside/`, truncates the journal, and
+/// syncs the file and the directory. Returns the path of the copy.
 pub(crate) fn apply_cut(
     paths: &Paths,
     cut: &Cut,
@@ -582,7 +584,7 @@ pub(crate) fn apply_cut(
         Ok(copy)
     });
     let copy = match copied {
-        // A write that was never acknowledged is not worth a node that cannot start on its full volume.
+        // Skip the copy on a full volume: preserving a write that was never acknowledged must not prevent startup.
         Err(error) if error.is_full() && !whole => paths.aside().join(name),
         copied => copied?,
     };
@@ -590,7 +592,7 @@ pub(crate) fn apply_cut(
     Ok(copy)
 }
 
-/// Truncates a journal, and syncs the file and the folder.
+/// Truncates a journal, and syncs the file and the directory.
 pub(crate) fn truncate(cut: &Cut, faults: &Faults) -> Result<(), StorageError> {
     let error = |source| StorageError::file("cannot truncate", &cut.path, source);
     faults.at(Point::JournalCut).map_err(error)?;

@@ -1,44 +1,44 @@
-//! Files of a node: where each kind of data is stored, and which data survives which crash.
+//! Persistent storage of a node: where each kind of data is stored, and which data survives which crash.
 //!
-//! | name in the data folder | content | durable |
+//! | name in the data directory | content | durability |
 //! |---|---|---|
-//! | `FORMAT` | version of the folder, identity | written last when the folder is created |
-//! | `LOCK` | locked by the one process that uses the folder | – |
+//! | `FORMAT` | format version, identity | written last when the directory is initialized |
+//! | `LOCK` | locked by the process that uses the directory | – |
 //! | `mark` | identity, boot, term, vote, end of the synced log, suspicion | synced on every write |
-//! | `members` | copy of the memberships in the log | replaced as a whole, synced |
+//! | `members` | copy of the memberships in the log | replaced atomically, synced |
 //! | `wal/` | fjall: the log, term and vote, the base of the log | every batch synced |
-//! | `state/` | fjall: the tables of the state machine and their applied point | before the log is cut |
+//! | `state/` | fjall: the tables of the state machine and their applied position | before the log is compacted |
 //! | `snapshots/` | the newest snapshot | before the file gets its final name |
-//! | `naming` | upper limit of the stamps that the registry has used | replaced as a whole, synced |
-//! | `instances` | records that this node wrote last in its registry | never synced, may be lost |
-//! | `ballast` | 4 MiB without content, released in slices when the volume is full | never synced |
-//! | `starts` | newest boot of each member, to recognise an older copy of a folder | replaced as a whole |
-//! | `errand`, `errand.answer` | request of a command on this machine, and its answer | removed when read |
-//! | `restoring` | exists while a backup is being restored | until the restore has ended |
-//! | `wal.new`, `leftover-*` | work of a start that is under way | removed when it ends |
-//! | `aside/` | files that could not be used; the server never deletes them | – |
+//! | `naming` | upper limit of the timestamps that the registry has used | replaced atomically, synced |
+//! | `instances` | the latest records that this node wrote to its registry | never synced, may be lost |
+//! | `ballast` | 4 MiB of reserved space, released in slices when the volume is full | never synced |
+//! | `starts` | latest boot of each member, to detect an older copy of a directory | replaced atomically |
+//! | `errand`, `errand.answer` | request from a local command, and its response | removed when read |
+//! | `restoring` | exists while a backup is being restored | until the restore has finished |
+//! | `wal.new`, `leftover-*` | temporary files of a startup in progress | removed when it finishes |
+//! | `aside/` | quarantined files that could not be used; the server never deletes them | – |
 //!
-//! All functions block; this crate uses no async runtime. States of a data folder:
+//! All functions block; this crate uses no async runtime. States of a data directory:
 //!
 //! ```text
 //! Folder::open ── stage ──► Empty ── begin ──► Begun ── finish ──► Formed ── start ──► Opened
 //! ```
 //!
 //! [`Opened`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
-//! entries for slow peers, [`Tables`] for the applier, [`Snapshots`] for making and installing snapshots, and
+//! entries for slow peers, [`Tables`] for the applier, [`Snapshots`] for creating and installing snapshots, and
 //! [`raft::Recovered`] for the core.
 //!
 //! # Guarantees
 //! * After a [`Completion::Persisted`] the write is synced in the log. A term or vote is synced in the mark, too.
-//! * After a crash or power cut, opening the folder returns everything that was reported as complete, or reports that
-//!   this is not possible. In that case the node is *suspect*: it starts, but counts for no quorum until a leader has
-//!   confirmed that it has caught up. Or the folder is refused with an error that says what to do. Damage that is found
-//!   is always reported.
-//! * Known limit: the log above the mark (at most one second or 8 MiB) may be damaged on the disk after it was reported
-//!   as complete. If that happens to the last batch, it looks the same as a batch that was never complete.
-//! * A start deletes no data. An error of the operating system ends it, and is never taken for damage.
-//! * A write that fails because the volume is full is repeated when there is room. Any other failed write or sync is
-//!   final: the process writes nothing more.
+//! * After a crash or power cut, opening the directory recovers everything that was reported as complete, or reports
+//!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
+//!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
+//!   corruption is always reported.
+//! * Known limitation: the log above the mark (at most one second or 8 MiB) may be corrupted on disk after it was
+//!   reported as complete. If that happens to the last batch, it is indistinguishable from a torn write.
+//! * Startup deletes no data. An OS error aborts it, and is never treated as corruption.
+//! * A write that fails because the volume is full is retried when there is free space. Any other failed write or sync
+//!   is fatal: the process performs no more writes.
 //!
 //! `docs/storage-format.md` describes the formats byte by byte.
 
@@ -103,7 +103,7 @@ pub use verify::{Verdict, Verifier};
 pub use watermark::{Watermark, WatermarkFile};
 pub use writer::{Completion, LogWriter, SnapshotRefusal, WriterHandle};
 
-/// Identifies a cluster. The node that founds the cluster draws it at random. 0 stands for no cluster.
+/// Identifies a cluster. Generated randomly by the node that bootstraps the cluster. 0 means no cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ClusterId(pub u128);
 
@@ -121,18 +121,18 @@ impl FromStr for ClusterId {
     }
 }
 
-/// Options for opening a data folder.
+/// Options for opening a data directory.
 #[derive(Clone, Default)]
 pub struct Options {
-    /// Expected id of the node. A folder of another node is refused.
+    /// Expected ID of the node. A directory of another node is rejected.
     pub node_id: Option<raft::NodeId>,
-    /// Free bytes below which proposals are refused. The default is [`RESERVE_BYTES`], or a tenth of a volume below 5
-    /// GiB.
+    /// Free bytes below which proposals are rejected. The default is [`RESERVE_BYTES`], or a tenth of the volume if
+    /// that is smaller than 5 GiB.
     pub reserve_bytes: Option<u64>,
-    /// Measures the free disk space. The default is [`statvfs`] of the data folder.
+    /// Measures the free disk space. The default is [`statvfs`] of the data directory.
     pub space_probe: Option<SpaceProbe>,
-    /// Verify all tables of the state, and replace them if one is damaged. Without this, tables that can be opened are
-    /// only replaced if the log can rebuild them.
+    /// Whether to verify all state tables, and replace them if one is corrupt. Otherwise, tables that can be opened are
+    /// only replaced if they can be rebuilt from the log.
     pub repairs_state: bool,
     /// Description of the state tables for repairs.
     pub layout: StateLayout,
@@ -144,21 +144,21 @@ pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>,
 /// Description of the content of the state tables for repairs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StateLayout {
-    /// The tables that may lose damaged rows if an operator accepts it, with names for the report.
+    /// The tables whose corrupt rows may be discarded if an operator accepts the loss, with names for the report.
     pub dispensable: &'static [(Table, &'static str)],
-    /// Reads the membership at the applied point, for a node that has lost its other copies.
+    /// Reads the membership at the applied position, for a node that has lost its other copies.
     pub membership: Option<ReadMembership>,
 }
 
-/// An open data folder, in one part for each owner. The folder stays locked until all parts are dropped.
+/// An open data directory, split into one part for each owner. The directory stays locked until all parts are dropped.
 pub struct Opened {
-    /// Id, incarnation and boot of this node. The boot number is new and already durable.
+    /// ID, incarnation and boot of this node. The boot number is new and already durable.
     pub identity: raft::Identity,
     /// The cluster to which the node belongs.
     pub cluster_id: ClusterId,
-    /// The cluster that the node left when it was made the only member of a new one.
+    /// The cluster that the node left when it was forced to become the only member of a new one.
     pub former_cluster_id: Option<ClusterId>,
-    /// What the core needs to start.
+    /// The recovered state from which the Raft core starts.
     pub recovered: raft::Recovered,
     /// Reads log entries.
     pub reader: LogReader,

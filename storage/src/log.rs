@@ -4,8 +4,8 @@
 //! *Every* commit to this database is synced before it returns. The scanner relies on this: if there is a later batch,
 //! the earlier ones were synced.
 //!
-//! fjall's worker writes the memtables into tables. If that or a commit fails, fjall accepts no further write. After a
-//! full volume the log is therefore opened again ([`Wal::reopen`]), without a worker until there is room.
+//! fjall's worker flushes the memtables to tables. If a flush or a commit fails, fjall accepts no more writes. So after
+//! the volume has filled up, the log is reopened ([`Wal::reopen`]), without a worker until there is free space.
 
 mod chain;
 
@@ -32,17 +32,17 @@ pub(crate) use chain::Chain;
 /// that flushes are short and journals can be deleted early.
 const MEMTABLE_BYTES: u64 = 8 << 20;
 
-/// Maximum number of sealed memtables that wait to be flushed. At the limit the writer waits. With one more,
-/// fjall would let it wait in steps of 100 ms.
+/// Maximum number of sealed memtables that are waiting to be flushed. At the limit, the writer waits. With one more,
+/// fjall would stall the writer in steps of 100 ms.
 const SEALED_MAX: usize = 3;
 
 /// Upper estimate of the size that fjall counts for a row besides its key and value.
 const ROW_BYTES: u64 = 96;
 
-/// A smaller memtable is not flushed when the log is idle, because many small tables would cost more than they save.
+/// Minimum size of a memtable that is flushed when the log is idle. Many small tables would cost more than they save.
 pub(crate) const REST_BYTES_MIN: u64 = 256 << 10;
 
-/// Interval at which a waiting writer checks again.
+/// Polling interval of a writer that is waiting for a flush.
 const SEALED_POLL: Duration = Duration::from_millis(1);
 
 /// Size of a block in the log's tables. Writing a block costs a checksum and a system call. fjall's default of 4 KiB is
@@ -56,13 +56,13 @@ const CACHE_BYTES: u64 = 1 << 20;
 const HARD_KEY: &[u8] = b"hard";
 const BASE_KEY: &[u8] = b"base";
 
-/// The open log. Clones share it.
+/// The open write-ahead log. Clones share the same database.
 #[derive(Clone)]
 pub(crate) struct Wal {
-    /// `None` only if the log could not be opened again.
+    /// `None` only if reopening the log has failed.
     open: Arc<RwLock<Option<Keyspaces>>>,
     folder: PathBuf,
-    /// Keeps the folder locked as long as it can be written to.
+    /// Keeps the data directory locked as long as the log can be written.
     _lock: Arc<Lock>,
 }
 
@@ -85,7 +85,7 @@ pub(crate) struct WalChange {
 }
 
 impl Wal {
-    /// Opens or creates the database. An existing folder must have been surveyed, and its journals scanned.
+    /// Opens or creates the database. An existing directory and its journals must have been scanned first.
     pub(crate) fn open(folder: &Path, lock: &Arc<Lock>, has_worker: bool) -> Result<Wal, StorageError> {
         let open = Keyspaces::open(folder, has_worker).map_err(|source| StorageError::wal(folder, source))?;
         Ok(Wal {
@@ -95,8 +95,8 @@ impl Wal {
         })
     }
 
-    /// Closes the database and opens it as a start does. A batch whose commit has failed is cut off, or is whole. fjall
-    /// deletes the table that its worker could not finish. Readers wait meanwhile.
+    /// Closes the database and reopens it as at startup. A batch whose commit failed is either truncated or complete.
+    /// fjall deletes any table that its worker could not finish. Readers block in the meantime.
     pub(crate) fn reopen(&self, has_worker: bool, faults: &Faults) -> Result<(), StorageError> {
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
         *open = None;
@@ -157,7 +157,8 @@ impl Wal {
         })
     }
 
-    /// Frees memory and journals when the log is idle, if that is worth a table file. Does not wait for the flushes.
+    /// Flushes the memtables of an idle log to free memory and journals, if they are large enough to justify a table
+    /// file. Does not wait for the flushes.
     pub(crate) fn rest(&self) -> Result<(), StorageError> {
         self.with(|open| {
             let has_journals = open.db.journal_count() > 1;
@@ -178,12 +179,12 @@ impl Wal {
         bytes.unwrap_or(0)
     }
 
-    /// Returns an error if an earlier write, sync, flush or compaction has failed. fjall then accepts no further writes.
+    /// Returns an error if an earlier write, sync, flush or compaction has failed. fjall then accepts no more writes.
     pub(crate) fn check(&self) -> Result<(), StorageError> {
         self.with(|open| open.db.persist(PersistMode::Buffer))
     }
 
-    /// The records that every complete log contains; `None` if one is missing or damaged.
+    /// Reads the hard state and base records, which every valid log contains; `None` if one is missing or corrupt.
     pub(crate) fn records(&self) -> Result<Option<(HardRecord, BaseRecord)>, StorageError> {
         self.with(|open| {
             let hard = open.hard.keyspace.get(HARD_KEY)?;
@@ -201,7 +202,7 @@ impl Wal {
             .map(|(entry, _)| entry))
     }
 
-    /// All indices above `index` with a key, whether the entry is intact or not.
+    /// All indices above `index` that have a key, whether or not the entry is intact.
     pub(crate) fn indices_above(&self, index: Index) -> Result<Vec<u64>, StorageError> {
         self.with(|open| {
             let rows = open.rows_above(index);
@@ -209,7 +210,7 @@ impl Wal {
         })
     }
 
-    /// Reads the chain of entries from `base` on.
+    /// Reads the chain of entries that follows `base`.
     pub(crate) fn walk(&self, base: LogBase, keep_above: Index) -> Chain {
         let mut chain = Chain::after(base);
         let walked = self.with(|open| {
@@ -226,10 +227,10 @@ impl Wal {
         chain
     }
 
-    /// Deletes the tables that only contain entries before `first`. The base record must contain `first` durably
-    /// before: deleted tables can reappear after a crash, and only that record shows that they are obsolete.
+    /// Deletes the tables that only contain entries before `first`. The base record must already be durable with
+    /// `first`: deleted tables can reappear after a crash, and only that record shows that they are obsolete.
     ///
-    /// Does nothing if the volume has no room for the new manifest.
+    /// Does nothing if the volume has no space for the new manifest.
     pub(crate) fn drop_before(&self, first: Index) -> Result<(), StorageError> {
         self.with(|open| {
             let dropped = open.log.drop_before(&first.0.to_be_bytes());
@@ -262,14 +263,14 @@ impl Keyspaces {
         })
     }
 
-    /// To be called before a batch of this size is written. Seals the memtable of `log` if the batch would fill it, and
-    /// waits while too many sealed ones are not flushed yet.
+    /// Call this before writing a batch of this size. Seals the memtable of `log` if the batch would fill it, and waits
+    /// while too many sealed memtables are not flushed yet.
     ///
-    /// fjall would leave the sealing to its worker. While that is busy with a compaction, the memtable would grow with
+    /// By default, fjall's worker seals memtables. While it is busy with a compaction, the memtable would grow with
     /// every write: to 1.3 GiB at 380,000 entries of 256 B per second.
     ///
     /// # Errors
-    /// The database is poisoned. A failed worker never flushes again, so waiting would never end.
+    /// The database is poisoned. A failed worker never flushes again, so the writer would wait forever.
     fn make_room(&self, bytes: u64) -> fjall::Result<()> {
         if !self.has_worker {
             return Ok(());
@@ -308,7 +309,7 @@ fn key_index(key: &[u8]) -> u64 {
 pub struct LogReader {
     wal: Wal,
     /// First readable index, maintained by the log writer. Keys below it may still exist and must be ignored: they are
-    /// deleted in whole tables, and can reappear after a crash.
+    /// only deleted as entire tables, and can reappear after a crash.
     first: Arc<AtomicU64>,
 }
 
@@ -322,12 +323,12 @@ impl LogReader {
         Index(self.first.load(Ordering::Acquire))
     }
 
-    /// Consecutive entries from the start of the half-open range, verified and linked: at least one, then as many as
-    /// fit into `bytes_max` by [`Entry::size_bytes`].
+    /// Reads consecutive entries from the start of the half-open range, and verifies their checksums and chain. Returns
+    /// at least one entry, and as many as fit into `bytes_max` by [`Entry::size_bytes`].
     ///
     /// # Errors
-    /// [`ReadError::Gone`] if the first entry is compacted or not durable yet; otherwise a damaged entry or a failed
-    /// disk.
+    /// [`ReadError::Gone`] if the first entry is compacted or not durable yet; otherwise a corrupt entry or an I/O
+    /// error.
     pub fn entries(&self, range: Range<Index>, bytes_max: usize) -> Result<Vec<Entry>, ReadError> {
         let gone = || ReadError::Gone {
             asked: range.start,

@@ -1,11 +1,11 @@
 //! The mark: identity, vote and synced log position of this node, stored outside of fjall.
 //!
-//! fjall can lose the whole end of its journal without an error. So the mark separately records who this node is, for
-//! whom it has voted, and up to which entry the log was synced. If the log ends before the mark, entries were lost.
+//! fjall can lose the entire tail of its journal without an error. So the mark separately records this node's identity,
+//! its vote, and up to which entry the log was synced. If the log ends before the mark, entries were lost.
 //!
 //! The file has two slots, which are overwritten alternately, each with a sequence number and a crc32. So a crash
-//! during a write damages at most the slot being written. Only the log writer writes the mark, between two batches, so
-//! a single crash can damage either the log or the mark, but not both.
+//! during a write corrupts at most the slot being written. Only the log writer writes the mark, between two batches, so
+//! a single crash can corrupt either the log or the mark, but not both.
 //!
 //! Invariant: **mark ≤ durable log**. The mark is raised after the log was synced. Before entries are removed from the
 //! log, it is lowered and synced.
@@ -25,7 +25,7 @@ use crate::platform::FileExt as _;
 /// Number of bytes used in a slot. The rest of its page stays zero and is never read.
 pub const SLOT_BYTES: usize = 160;
 
-/// Distance between the slots. Each has a page of its own, so that no device can damage both with one write.
+/// Distance between the slots. Each has its own page, so that no device can corrupt both with one write.
 pub const SLOT_STRIDE: u64 = 4096;
 
 const MAGIC: &[u8; 8] = b"rnacosMK";
@@ -35,13 +35,13 @@ const CRC_OFFSET: usize = SLOT_BYTES - 4;
 /// Contents of the mark.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Mark {
-    /// The cluster; `None` if a joining node does not know it yet.
+    /// ID of the cluster; `None` if a joining node does not know it yet.
     pub cluster_id: Option<ClusterId>,
-    /// This node.
+    /// ID of this node.
     pub node_id: NodeId,
     /// The incarnation of the node.
     pub incarnation: Incarnation,
-    /// Number of the newest start; 0 while the folder is being created.
+    /// Number of the latest boot; 0 while the directory is being initialized.
     pub boot: Boot,
     /// The boot at which this node became suspect, if it is.
     pub suspicion: Option<Boot>,
@@ -51,14 +51,15 @@ pub struct Mark {
     pub vote: Option<NodeId>,
     /// Last entry known to be synced. The log contains it or starts after it.
     pub synced: LogBase,
-    /// Last entry of the newest snapshot from which the log was restarted; (0, 0) if there is none.
+    /// Last entry of the newest snapshot to which the log was reset; (0, 0) if there is none.
     pub snapshot: EntryId,
-    /// The cluster to which this node belonged before it was made the only member of a new one
-    /// ([`crate::recover::force_single`]). Members of the previous cluster that connect to it are told what to do.
+    /// The cluster to which this node belonged before it was forced to become the only member of a new one
+    /// ([`crate::recover::force_single`]). Members of the previous cluster that connect to it receive instructions for
+    /// rejoining.
     pub former_cluster_id: Option<ClusterId>,
-    /// Whether this node is suspect because its folder is an older copy ([`crate::Folder::mark_old_copy`]). In this
-    /// case the other members have the missing entries, even members that the copy does not know. Only valid while the
-    /// node is suspect.
+    /// Whether this node is suspect because its data directory is an older copy ([`crate::Folder::mark_old_copy`]). In
+    /// this case the other members have the missing entries, even members that the copy does not know. Only valid while
+    /// the node is suspect.
     pub is_old_copy: bool,
 }
 
@@ -110,7 +111,7 @@ pub fn encode_slot(sequence: u64, mark: &Mark) -> [u8; SLOT_BYTES] {
 /// Decodes a slot. Returns its sequence number and the mark.
 ///
 /// # Errors
-/// A [`SlotError`] for anything except a slot that was written completely.
+/// A [`SlotError`] unless the slot was written completely.
 pub fn decode_slot(bytes: &[u8]) -> Result<(u64, Mark), SlotError> {
     let Some((slot, _)) = bytes.split_first_chunk::<SLOT_BYTES>() else {
         return Err(SlotError::Short);
@@ -171,7 +172,7 @@ pub enum Slots {
         mark: Mark,
         /// Sequence number of the slot.
         sequence: u64,
-        /// Whether the other slot is unreadable, because a write was interrupted or the data are damaged.
+        /// Whether the other slot is unreadable, because a write was interrupted or the data is corrupt.
         one_bad: bool,
     },
 }
@@ -190,7 +191,7 @@ impl Slots {
         Ok(Slots::parse(&bytes))
     }
 
-    /// Reads the bytes of a mark file.
+    /// Parses the contents of a mark file.
     pub fn parse(bytes: &[u8]) -> Slots {
         let slot = |n: usize| decode_slot(bytes.get(n * SLOT_STRIDE as usize..).unwrap_or_default());
         let read = |(sequence, mark), one_bad| Slots::Read {
@@ -220,7 +221,7 @@ pub(crate) struct MarkFile {
 }
 
 impl MarkFile {
-    /// Creates the file with both slots, and syncs it and its folder.
+    /// Creates the file with both slots, and syncs it and its directory.
     pub(crate) fn create(path: &Path, mark: Mark, faults: &Faults) -> Result<MarkFile, StorageError> {
         let error = |source| StorageError::file("cannot create", path, source);
         let file = OpenOptions::new()
@@ -293,7 +294,7 @@ impl MarkFile {
         self.faults.at(Point::MarkSynced).map_err(error)
     }
 
-    /// Writes and syncs one slot after the other. Used for a suspicion, which must not be lost if one slot is damaged
+    /// Writes and syncs one slot after the other. Used for a suspicion, which must not be lost if one slot is corrupted
     /// later, and to repair an unreadable slot.
     pub(crate) fn write_both(&mut self, mark: Mark) -> Result<(), StorageError> {
         self.write(mark)?;

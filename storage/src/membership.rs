@@ -1,8 +1,8 @@
-//! A copy of the memberships, stored beside the log.
+//! A copy of the memberships, stored next to the log.
 //!
-//! The file `members` repeats the memberships in the log: the one at its base and all later ones, with their indices.
-//! It is needed if the log cannot be read. It tells whether this node is the only voter *before* anything is repaired,
-//! and provides the membership for a log that must be restarted. If the log can be read, its memberships take
+//! The file `members` duplicates the memberships in the log: the one at its base and all later ones, with their
+//! indices. It is needed if the log cannot be read. It shows whether this node is the only voter *before* anything is
+//! repaired, and provides the membership for a log that must be reset. If the log can be read, its memberships take
 //! precedence.
 
 use std::path::Path;
@@ -29,7 +29,7 @@ pub(crate) fn is_lone(memberships: &[(Index, Configuration)], node: NodeId) -> b
     })
 }
 
-/// The membership in force at `index`: the last one at or before it.
+/// The membership in effect at `index`: the last one at or before it.
 pub(crate) fn in_force_at(memberships: &[(Index, Configuration)], index: Index) -> Option<&Configuration> {
     memberships
         .iter()
@@ -47,7 +47,7 @@ pub(crate) fn store(
     dir::replace_file(path, &encode_file(memberships), faults)
 }
 
-/// Reads the file. `None` if it is missing or damaged, which is acceptable for a copy.
+/// Reads the file. Returns `None` if it is missing or corrupt, which is acceptable for a copy.
 pub(crate) fn load(path: &Path) -> Result<Option<Memberships>, StorageError> {
     Ok(dir::read(path)?.and_then(|bytes| decode_file(&bytes)))
 }

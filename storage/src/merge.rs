@@ -1,12 +1,12 @@
 //! Merges the stored runs of the state tables, after checking the free disk space.
 //!
-//! A merge writes new tables before the old ones are deleted, so it needs space before it frees any. A worker of fjall
-//! would poison the database when the disk becomes full or a table is damaged. So this database has none, and this
-//! thread does all merges. If one of its merges fails, the old tables stay valid.
+//! A merge writes new tables before the old ones are deleted, so it needs space before it frees any. A fjall worker
+//! would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and this
+//! thread performs all merges. If a merge fails, the old tables stay valid.
 //!
-//! With enough space, `merge/plan.rs` chooses. When space is low, everything is merged as soon as there is a new run.
-//! Without space for that, the merge is *stuck*, and removals stay in memory until they make it fit. Damaged tables
-//! are not merged.
+//! With enough space, `merge/plan.rs` selects the merge. When space is low, everything is merged as soon as there is a
+//! new run. Without space for that, the merge is *blocked*, and deletions stay in memory until they shrink the merge
+//! enough to fit. Corrupt tables are not merged.
 
 mod plan;
 
@@ -23,18 +23,18 @@ use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
 use plan::{AMPLE_BYTES, LEVELED_RUNS, Plan, SCAN_BYTES_MAX};
 
-/// Interval at which the thread looks for work without being woken.
+/// Interval at which the thread checks for work without being woken.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Low space: after a failed merge, or one of less than this, the thread pauses for a multiple of its duration.
-/// Otherwise, in a large state, a slow sequence of deletions would keep the disk busy permanently.
+/// When space is low, the thread pauses for a multiple of a merge's duration if the merge failed or was smaller than
+/// this. Otherwise, with a large state, a slow sequence of deletions would keep the disk permanently busy.
 const LITTLE_BYTES: u64 = 1 << 20;
 const PAUSE_FACTOR: u32 = 2;
 
 /// Size of a row in a table besides key and value: lengths, sequence number, and its share of index and filter.
 const ROW_OVERHEAD_BYTES: usize = 32;
 
-/// A merge for which there is not enough disk space.
+/// A merge that is blocked because there is not enough disk space.
 #[derive(Clone, Copy)]
 pub(crate) struct Stuck {
     pub(crate) no_room: NoRoom,
@@ -42,7 +42,7 @@ pub(crate) struct Stuck {
     pub(crate) removals_help: bool,
 }
 
-/// Size of the rows that no merge can remove, measured while space is low.
+/// Size of the live rows, which no merge can remove. Measured while space is low.
 #[derive(Clone, Copy)]
 pub(crate) struct Live {
     pub(crate) bytes: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Live {
     pub(crate) index: Index,
 }
 
-/// Upper estimates of what a merge of everything writes.
+/// Upper estimates of the size that a full merge writes.
 #[derive(Clone, Copy)]
 struct Count {
     /// The manifest whose tables were read.
@@ -61,7 +61,7 @@ struct Count {
 }
 
 impl Store {
-    /// The loop of the merging thread.
+    /// Main loop of the merge thread.
     pub(crate) fn merge_runs(&self) -> Result<(), StorageError> {
         let (mut counted, mut is_open) = (None, true);
         while is_open {
@@ -115,7 +115,7 @@ impl Store {
             true => Some(Plan::All),
             false => levels.plan(garbage, is_tight, SystemTime::now()),
         };
-        // The volume only keeps space for the usual merge of a large state.
+        // The volume only reserves space for the regular merge of a large state.
         let fitting = due.filter(|plan| self.room.check_merge(levels.cost(*plan)).is_ok());
         match fitting.or_else(|| levels.plan(None, is_tight, SystemTime::now())) {
             Some(Plan::All) => self.merge(Plan::All, levels.all_bytes())?,
@@ -125,15 +125,15 @@ impl Store {
         Ok(None)
     }
 
-    /// Large rows are not merged under load, because more of them may follow. A node that stops merges them, so that its
-    /// next start needs little memory.
+    /// Large rows are not merged under load, because more of them may follow. A node merges them at shutdown, so that
+    /// its next startup needs little memory.
     fn must_merge_large_rows(&self) -> bool {
         let largest_bytes = self.largest_rows_bytes.load(Relaxed);
         let is_due = self.tree.levels().has_large_rows(largest_bytes);
         is_due && !self.room.is_short() && (self.is_quiet() || self.is_closing())
     }
 
-    /// Lets fjall's strategy merge until it finds nothing more to do.
+    /// Runs fjall's leveled strategy until it has nothing left to merge.
     fn merge_levels(&self) -> Result<(), StorageError> {
         loop {
             let before = self.tree.manifest_number();
@@ -145,7 +145,7 @@ impl Store {
         }
     }
 
-    /// Merges everything if that fits, and records how large the live rows are.
+    /// Runs a full merge if there is enough space, and records the size of the live rows.
     fn merge_for_room(&self, counted: &mut Option<Count>) -> Result<Option<Stuck>, StorageError> {
         let (index, levels) = (self.stored_index(), self.tree.levels());
         let mut cost_bytes = levels.all_bytes();
@@ -221,7 +221,7 @@ impl Store {
         })
     }
 
-    /// Tells the check of the volume how much the next merge can write.
+    /// Reports the maximum output size of the next merge to the disk space check.
     pub(crate) fn count_due(&self) {
         let levels = self.tree.levels();
         self.room.merge_is_due(levels.cost(levels.usual_plan()));

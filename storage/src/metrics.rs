@@ -1,4 +1,4 @@
-//! Counters of the log writer, which the metrics page reads while it runs.
+//! Counters of the log writer, which the metrics endpoint reads concurrently.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -55,7 +55,7 @@ impl<const N: usize> Histogram<N> {
     }
 }
 
-/// Counters since the start.
+/// Counters of the log writer since startup.
 #[derive(Debug)]
 pub struct WriterMetrics {
     /// Number of synced batches.
@@ -66,7 +66,7 @@ pub struct WriterMetrics {
     pub persists: AtomicU64,
     /// Number of entries written.
     pub entries: AtomicU64,
-    /// Size of their records.
+    /// Total size of the written records.
     pub bytes: AtomicU64,
     /// Number of entries per synced batch.
     pub batch_entries: Histogram<10>,
@@ -74,7 +74,7 @@ pub struct WriterMetrics {
     pub mark_writes: AtomicU64,
     /// Free bytes on the volume at the last check.
     pub free_bytes: AtomicU64,
-    /// While space is low: size of the rows that must be removed, because merges alone do not make enough room.
+    /// While space is low: size of the rows that must be deleted, because merges alone cannot free enough space.
     pub excess_bytes: AtomicU64,
     /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Read this first.
     pub excess_index: AtomicU64,

@@ -1,19 +1,20 @@
-//! Opening a formed folder: every check before the first message, and the repairs a crash asks for.
+//! Opens an initialized data directory: runs all checks before the node sends its first message, and performs crash
+//! recovery.
 //!
-//! The order matters. Nothing is cut, moved or overwritten before a suspicion that follows from it is in the mark and
-//! synced. Otherwise the folder would look healthy after a second crash, although data are lost.
+//! The order matters. Nothing is truncated, moved or overwritten before the resulting suspicion is synced to the mark.
+//! Otherwise the directory would look healthy after a second crash, although data was lost.
 //!
-//! 1. survey both databases and check the rights, read-only; identity, version, mark;
-//! 2. scan `wal/`, read-only; damage makes the node suspect: *mark, synced*; then cut, and write the rest of the newest
-//!    journal again, for the same reason as in step 6;
+//! 1. scan both databases and check the permissions, read-only; check identity, version and mark;
+//! 2. scan the journals of `wal/`, read-only; corruption makes the node suspect: *sync the mark*; then truncate, and
+//!    rewrite the rest of the newest journal, for the same reason as in step 6;
 //! 3. open the log and the state; walk the chain from its base, and compare it with the mark;
-//! 4. replace a damaged state; finish an unfinished install; the applied point must lie on the log;
-//! 5. *mark, synced*, when 3 or 4 made the node suspect; a lone node stops instead;
-//! 6. write again, as one synced batch: the entries above the mark, term and vote. After a failed sync, the page cache
-//!    may still show data that are not on disk;
-//! 7. *mark, synced*, both slots: the new boot, term and vote, the end of the log.
+//! 4. replace a corrupt state; finish an interrupted snapshot installation; the applied position must be in the log;
+//! 5. *sync the mark* if step 3 or 4 made the node suspect; a single node stops instead;
+//! 6. rewrite the entries above the mark, the term and the vote as one synced batch. After a failed sync, the page
+//!    cache may still show data that is not on disk;
+//! 7. *sync the mark*, both slots: the new boot, term and vote, and the end of the log.
 //!
-//! An error of the operating system ends the start at any step, and the next start begins again.
+//! An OS error aborts startup at any step, and the next startup begins again with step 1.
 
 mod log;
 mod state;
@@ -42,15 +43,15 @@ use crate::writer::{LogWriter, WriterState};
 use crate::{Opened, Options};
 use log::Log;
 
-/// Upper estimate of what a start without repairs writes.
+/// Upper estimate of the bytes that a startup without repairs writes.
 const START_BYTES: u64 = 64 << 10;
 
-/// Who opens the folder.
+/// The purpose for which the data directory is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// A server. It refuses to start if the node is suspect and the only voter.
+    /// Server startup. Fails if the node is suspect and the only voter.
     Normal,
-    /// An operator who has accepted the loss. The suspicion is cleared.
+    /// Recovery by an operator who has accepted the loss. The suspicion is cleared.
     AcceptLoss,
 }
 
@@ -74,7 +75,7 @@ pub(crate) fn open(folder: Folder, options: Options, mode: Mode) -> Result<Opene
     opening.finish(log, tables, hard_state)
 }
 
-/// Finds the damage that keeps a database from being opened, and checks that this process may use its files.
+/// Detects corruption that would prevent a database from being opened, and checks the permissions of its files.
 fn survey(paths: &Paths, database: Database) -> Result<Survey, StorageError> {
     database::check_writable(&paths.root)?;
     let survey = Survey::with_ends(&paths.of(database), database)?;
@@ -82,18 +83,18 @@ fn survey(paths: &Paths, database: Database) -> Result<Survey, StorageError> {
     Ok(survey)
 }
 
-/// State while a folder is being opened.
+/// State while a data directory is being opened.
 struct Opening {
     folder: Folder,
     mode: Mode,
     mark_file: MarkFile,
-    /// The mark found in the folder.
+    /// The mark found in the directory.
     mark: Mark,
     boot: Boot,
     suspicion: Option<Boot>,
-    /// Reason for the suspicion, if it was found during this start.
+    /// Reason for the suspicion, if it was raised during this startup.
     reason: Option<String>,
-    /// The best known memberships: first the copy beside the log, later those of the log itself.
+    /// The best known memberships: first those from the copy next to the log, later those of the log itself.
     memberships: Memberships,
     one_slot_bad: bool,
     repairs_state: bool,
@@ -152,10 +153,11 @@ impl Opening {
         })
     }
 
-    /// Marks this node as suspect, durably, before anything else happens. If it was already suspect, the suspicion
-    /// begins anew, because data that a leader has restored since the earlier loss may be lost again.
+    /// Durably marks this node as suspect, before anything else is changed. An existing suspicion is renewed, because
+    /// data that a leader has restored since the earlier loss may have been lost again.
     ///
-    /// The only voter stops without a mark. Each start finds the loss again, until the right files are back.
+    /// If this node is the only voter, it stops without updating the mark. Each startup detects the loss again, until
+    /// the correct files are restored.
     fn suspect(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
         // After an old copy was used, the other members have the missing entries. This need not be true for any other
@@ -179,8 +181,8 @@ impl Opening {
         Ok(())
     }
 
-    /// Refuses to start if this node is the only voter, because no other node can restore its data. Only the operator
-    /// can decide to continue.
+    /// Fails if this node is the only voter, because no other node can restore its data. Only the operator can decide
+    /// to continue.
     fn refuse_lone(&self) -> Result<(), OpenError> {
         let Some(since) = self.suspicion.filter(|_| self.mode == Mode::Normal) else {
             return Ok(());
@@ -198,8 +200,8 @@ impl Opening {
         })
     }
 
-    /// Like [`Opening::refuse_lone`], for damage that every start will find again. The mark stays as it is, so that the node
-    /// starts once the files are good again.
+    /// Like [`Opening::refuse_lone`], for corruption that every startup will detect again. The mark is left unchanged,
+    /// so that the node starts once the files are repaired.
     fn refuse_lone_damaged(&self, reason: &str) -> Result<(), OpenError> {
         if self.mode == Mode::Normal && membership::is_lone(&self.memberships, self.mark.node_id) {
             let reason = reason.to_owned();
@@ -208,7 +210,7 @@ impl Opening {
         Ok(())
     }
 
-    /// For an operator who accepts a loss: lets keyspaces without a usable `current` go on with their newest intact list.
+    /// When an operator accepts a loss, points keyspaces without a usable `current` to their newest intact manifest.
     fn restore_manifests(&mut self, found: Survey, database: Database) -> Result<Survey, StorageError> {
         if self.mode == Mode::Normal || found.without_manifest.is_empty() {
             return Ok(found);
@@ -248,14 +250,14 @@ impl Opening {
         if !removed.is_empty() {
             let count = removed.len();
             self.findings.push(Finding::EntriesRemoved { after: last, count });
-            // After damage, these entries may be the only copy of acknowledged writes.
+            // After corruption, these entries may be the only copy of acknowledged writes.
             if let Some(reason) = self.reason.clone() {
                 return Ok((self.rewrite_log(log, &change, reason)?, hard_state));
             }
         }
         change.removed = removed;
         let above = std::mem::take(&mut log.chain.above);
-        // Without room, it must be enough that the journal was written again in its place.
+        // Without free space, the in-place rewrite of the journal has to suffice.
         let has_room = self
             .room
             .check_run(above.iter().map(|it| it.size_bytes() as u64).sum())
@@ -370,7 +372,7 @@ impl Opening {
         })
     }
 
-    /// The initial state for the raft core.
+    /// The initial state for the Raft core.
     fn recovered(
         &self,
         log: &Log,
@@ -415,14 +417,14 @@ impl Opening {
             });
         }
         let members = self.folder.paths.members();
-        // An unchanged file is not written again, so that a start needs no space on a full disk.
+        // Do not rewrite an unchanged file, so that startup needs no space on a full disk.
         if membership::load(&members)?.as_ref() != Some(&memberships) {
             membership::store(&members, &memberships, &self.folder.faults)?;
         }
         Ok(memberships)
     }
 
-    /// Writes the FORMAT file if it is missing or damaged. Returns the cluster id of this folder.
+    /// Writes the FORMAT file if it is missing or corrupt. Returns the cluster ID of this directory.
     fn restore_format(&self) -> Result<crate::ClusterId, OpenError> {
         if let Some(format) = self.folder.format {
             return Ok(self.mark.cluster_id.unwrap_or(format.cluster_id));
@@ -446,8 +448,9 @@ impl Opening {
     }
 }
 
-/// Finds the mark and its file. Without a readable mark, the node does not know whether its log has lost its end. It then
-/// gets a new mark with the identity in the FORMAT file, and is suspect. The only voter needs its operator for that.
+/// Loads the mark and opens its file. Without a readable mark, the node cannot know whether its log has lost its tail.
+/// It then gets a new mark with the identity from the FORMAT file, and becomes suspect. For the only voter, this
+/// requires the operator's confirmation.
 fn find_mark(
     folder: &Folder,
     mode: Mode,
@@ -488,9 +491,9 @@ fn find_mark(
     Ok((mark, file, false))
 }
 
-/// A boot number that was certainly never used, for a node that has lost its boot number. It must be higher than all
-/// earlier ones, because the state ignores operations of older boots. The time in seconds since 1970 satisfies this, as
-/// no node is started once per second for long. It is taken from the modification time of the lock file, which was just
+/// Returns a boot number that was never used, for a node that has lost its boot number. It must be higher than all
+/// earlier ones, because the state ignores operations of older boots. The Unix time in seconds satisfies this, as no
+/// node restarts once per second for long. It is taken from the modification time of the lock file, which was just
 /// written.
 fn unused_boot(folder: &Folder) -> Result<Boot, OpenError> {
     let lock = folder.paths.lock();

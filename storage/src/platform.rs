@@ -1,5 +1,6 @@
-//! The calls of the file system that differ between operating systems. `unix` and `windows` offer the same functions, and
-//! `unix` documents them. What a system lacks is left out, not imitated. Power cuts were tested only on Linux.
+//! File system operations that differ between operating systems. `unix` and `windows` provide the same functions, and
+//! `unix` documents them. Features that a system does not have are omitted, not emulated. Power cuts were tested only
+//! on Linux.
 
 #[cfg(target_os = "linux")]
 mod quota;
@@ -19,11 +20,11 @@ pub(crate) use self::system::{
     space_probe,
 };
 
-/// A limit of open files.
+/// A limit on the number of open files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileLimit {
-    /// The limit of this process.
+    /// The per-process limit.
     Process,
-    /// The limit of all processes together.
+    /// The system-wide limit.
     Machine,
 }

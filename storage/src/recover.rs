@@ -1,5 +1,5 @@
-//! Repair of damaged data folders by the operator: `rnacos recover inspect | accept-loss | put-back | force-single`. The
-//! functions work on the folder of a stopped node and return a report. The caller must ask for confirmation before.
+//! Manual repair of corrupt data directories: `rnacos recover inspect | accept-loss | put-back | force-single`. The
+//! functions work on the directory of a stopped node and return a report. The caller must ask for confirmation first.
 
 mod inspect;
 mod put_back;
@@ -24,11 +24,11 @@ pub use put_back::{PutBack, put_back};
 pub(crate) use quarantine::note_last_entry;
 pub use quarantine::{QuarantinedLog, append_log, quarantined_logs};
 
-/// Returns whether the folder can be started with all acknowledged data readable, so that there is no loss to accept. Opens
-/// the folder like a start, including its repairs.
+/// Returns whether the node can start with all acknowledged data readable, so that there is no loss to accept. Opens
+/// the directory as at startup, including the repairs.
 ///
 /// # Errors
-/// An error of the operating system, which says nothing about the data.
+/// An OS error, which says nothing about the integrity of the data.
 pub fn is_whole(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, OpenError> {
     let opened = Folder::open(dir).and_then(|folder| match folder.stage()? {
         crate::Stage::Formed => folder.start(options(layout)).map(Some),
@@ -42,7 +42,7 @@ pub fn is_whole(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, Open
     }
 }
 
-/// Whether a state table is damaged, and no other voter can repair it.
+/// Returns whether a state table is corrupt and no other voter can repair it.
 fn has_lasting_damage(opened: &Opened) -> bool {
     membership::is_lone(&opened.recovered.configurations, opened.identity.id)
         && !opened.tables.verifier().confirm().state.is_empty()
@@ -51,7 +51,7 @@ fn has_lasting_damage(opened: &Opened) -> bool {
 /// Result of [`accept_loss`] or [`force_single`].
 #[derive(Clone, Debug)]
 pub struct Recovery {
-    /// What was found and done.
+    /// Problems that were found, and how they were handled.
     pub findings: Vec<Finding>,
     /// Last entry of the log after the repair.
     pub last: EntryId,
@@ -63,14 +63,14 @@ pub struct Recovery {
     pub boot: Boot,
 }
 
-/// Accepts the loss of the missing data: truncates damaged journals and clears the suspicion. For the only node of a
-/// cluster, or for a member of a cluster in which too few nodes are without suspicion.
+/// Accepts the loss of the missing data: truncates corrupt journals and clears the suspicion. Intended for the only
+/// node of a cluster, or for a member of a cluster with too few non-suspect nodes.
 ///
-/// If the only voter has a damaged state table, the readable rows become a new state. Only rows of
-/// [`StateLayout::dispensable`] tables are given up for this.
+/// If the only voter has a corrupt state table, the readable rows become a new state. Only rows of
+/// [`StateLayout::dispensable`] tables may be discarded.
 ///
 /// # Errors
-/// The folder is in use or belongs to a newer version, or rows of another table are unreadable.
+/// The directory is in use or belongs to a newer version, or rows of a non-dispensable table are unreadable.
 pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recovery, OpenError> {
     let dir = dir.as_ref();
     if let Some(report) = free_unknown_data(dir)? {
@@ -91,8 +91,8 @@ pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recover
     Ok(report(&opened, synced_before))
 }
 
-/// If there is neither a FORMAT file nor a mark, it is unknown to whom the data belong. They are moved aside, which
-/// leaves an empty folder.
+/// Quarantines data whose owner is unknown because there is neither a FORMAT file nor a mark. This leaves an empty
+/// directory.
 fn free_unknown_data(dir: &Path) -> Result<Option<Recovery>, OpenError> {
     let folder = Folder::open(dir)?;
     if !matches!(folder.stage(), Err(OpenError::UnknownData { .. })) {
@@ -125,11 +125,11 @@ fn free_unknown_data(dir: &Path) -> Result<Option<Recovery>, OpenError> {
     }))
 }
 
-/// Makes this node the only voter of a new cluster with its present data. This is the last resort after a permanent
+/// Makes this node the only voter of a new cluster with its current data. This is the last resort after a permanent
 /// loss of the majority.
 ///
-/// The new cluster needs a new random id, so that remaining members of the old cluster cannot be mixed with it. They
-/// must join again with empty folders.
+/// The new cluster needs a new random ID, so that remaining members of the old cluster cannot be mixed with it. They
+/// must rejoin with empty data directories.
 ///
 /// # Errors
 /// As [`accept_loss`], or the node does not know any membership.
@@ -184,10 +184,10 @@ pub fn force_single(
     Ok(report)
 }
 
-/// Writes the new cluster id to the mark first. If there is a crash after that, the node no longer belongs to its old
+/// Writes the new cluster ID to the mark first. After a crash at that point, the node no longer belongs to its old
 /// cluster, and the command must be repeated. If the membership were written first, the node could start as the only
-/// voter of the old cluster, whose other members may still be running. Then follow the log, the complete mark, and the
-/// FORMAT file last.
+/// voter of the old cluster, whose other members may still be running. Then writes the log, the complete mark, and
+/// finally the FORMAT file.
 fn write_forced(
     paths: &Paths,
     opened: Opened,

@@ -1,8 +1,8 @@
 //! A fast hash for maps whose keys come from clients.
 //!
-//! The standard library's SipHash took a tenth of the time in which a publish is applied. This one is several times
-//! faster. Its seeds are random and secret, and nothing that clients can read depends on the order of such a map, so
-//! they cannot choose names that collide.
+//! The standard library's SipHash would take a tenth of the time needed to apply a publish. This hash is several times
+//! faster. Its seeds are random and secret, and no client-visible output depends on the order of such a map, so clients
+//! cannot choose names that collide.
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
@@ -13,7 +13,7 @@ use foldhash::fast::{FoldHasher, SeedableRandomState};
 
 static SHARED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random()));
 
-/// Makes hashers with a secret seed. Each map has another one.
+/// Builds hashers with a secret seed. Each map has a different seed.
 #[derive(Clone)]
 pub struct SecretHash(SeedableRandomState);
 
@@ -37,7 +37,7 @@ impl fmt::Debug for SecretHash {
     }
 }
 
-/// The standard library's hash of nothing, whose keys come from the system's random source.
+/// Returns a random number: the standard library's hash of an empty input, whose keys come from the OS random source.
 fn random() -> u64 {
     RandomState::new().hash_one(())
 }

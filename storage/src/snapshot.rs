@@ -1,10 +1,11 @@
-//! Snapshot files: all rows of the state tables at one applied point.
+//! Snapshot files: all rows of the state tables at one applied position.
 //!
-//! A file is written with a temporary name, synced and renamed, and then its folder is synced. So a file with its final
-//! name is complete. It consists of a header, blocks that are chained by crc32, and a trailer (see
-//! docs/storage-format.md). Its name contains the crc32 of the whole file.
+//! A file is written under a temporary name, synced and renamed, and then its directory is synced. So a file with its
+//! final name is complete. It consists of a header, blocks that are chained by crc32, and a trailer (see
+//! docs/storage-format.md). Its name contains the crc32 of the entire file.
 //!
-//! Only the newest snapshot is kept, and only while the log continues from it. A transfer of any other one starts again.
+//! Only the newest snapshot is kept, and only while the log continues from it. A transfer of any other snapshot is
+//! restarted.
 
 mod stream;
 
@@ -27,24 +28,24 @@ use crate::table::TablesView;
 pub(crate) use stream::SnapshotWriter;
 pub use stream::{BLOCK_BYTES, SnapshotStream, StreamError};
 
-/// A received file is synced each time it has grown by this much, so that the last piece need not wait for the whole
+/// A received file is synced each time it has grown by this much, so that the last chunk need not wait for the entire
 /// file to be synced.
 const RECEIVE_SYNC_BYTES: u64 = 16 << 20;
 
-/// While a snapshot is being made, the free disk space is checked each time the file has grown by this much.
+/// While a snapshot is being created, the free disk space is checked each time the file has grown by this much.
 const LOOK_BYTES: u64 = 16 << 20;
 
 /// Size of a row in a snapshot besides key and value.
 const ROW_OVERHEAD_BYTES: usize = 8;
 
-/// Names of the files that are being written.
+/// Names of the temporary files of snapshots that are being created or received.
 const MAKING: &str = "making.tmp";
 const RECEIVING: &str = "receiving.tmp";
 
-/// Takes the complete key and the value of a row.
+/// Callback that receives the complete key and the value of a row.
 pub(crate) type PutRow<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
 
-/// The snapshots of a folder. Clones share them.
+/// The snapshots of a data directory. Clones share the same state.
 #[derive(Clone)]
 pub struct Snapshots(Arc<Inner>);
 
@@ -63,7 +64,7 @@ struct State {
 }
 
 impl Snapshots {
-    /// Reads the folder and finds the newest file. Deletes older and unfinished files. Returns the files whose name or
+    /// Scans the directory for the newest snapshot. Deletes older and unfinished files. Returns the files whose name or
     /// header cannot be read.
     pub(crate) fn open(
         folder: &Path,
@@ -146,7 +147,7 @@ impl Snapshots {
         })
     }
 
-    /// Writes a snapshot with the rows that `fill` gives to its argument: ascending, and with complete keys.
+    /// Writes a snapshot with the rows that `fill` passes to its callback, in ascending order and with complete keys.
     pub(crate) fn make_of<E: From<StorageError>>(
         &self,
         point: LogBase,
@@ -220,10 +221,10 @@ impl Snapshots {
         Ok(meta)
     }
 
-    /// A piece of a snapshot for a peer: at most `len` bytes from `offset` on, fewer at the end of the file. `None` if
-    /// the snapshot was replaced or is damaged. The transfer must then begin again with another one.
+    /// Reads a snapshot chunk for a peer: at most `len` bytes starting at `offset`, fewer at the end of the file.
+    /// Returns `None` if the snapshot was replaced or is corrupt. The transfer must then restart with another snapshot.
     ///
-    /// The whole file is verified when it is first read, so that no damaged data are sent.
+    /// The entire file is verified when it is first read, so that no corrupt data is sent.
     ///
     /// # Errors
     /// The disk failed.
@@ -259,7 +260,7 @@ impl Snapshots {
         Ok(Some(file))
     }
 
-    /// Deletes the snapshot if the log begins later, after `base`. Neither a member nor a start can use it then.
+    /// Deletes the snapshot if it is older than the log base `base`. Neither a peer nor a restart can use it then.
     pub(crate) fn remove_before(&self, base: Index) {
         self.remove_if(|latest| latest.last.index < base);
     }
@@ -271,9 +272,9 @@ impl Snapshots {
         }
     }
 
-    /// Writes a piece of a received snapshot. Before the first piece, checks the disk space for the file and for the
-    /// rows that its installation will write. After the last piece, verifies and syncs the file and gives it its final
-    /// name.
+    /// Writes a chunk of a received snapshot. Before the first chunk, checks the disk space for the file and for the
+    /// rows that its installation will write. After the last chunk, verifies and syncs the file and renames it to its
+    /// final name.
     pub(crate) fn receive(
         &self,
         receiver: &mut Option<Receiver>,
@@ -315,7 +316,7 @@ impl Snapshots {
         self.give_name(&complete.path, &complete.file, complete.meta.clone())
     }
 
-    /// Syncs a complete file, renames it, syncs the folder, and deletes the previous snapshot.
+    /// Syncs a complete file, renames it, syncs the directory, and deletes the previous snapshot.
     fn give_name(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
         let path = self.0.folder.join(file_name(&meta));
         let error = |source| StorageError::file("cannot write", &path, source);
@@ -367,7 +368,7 @@ impl Snapshots {
     }
 }
 
-/// Deletes an unfinished or unnecessary file. If this fails, the next start will delete it.
+/// Deletes an unfinished or unnecessary file. If this fails, the next startup deletes it.
 fn remove_unfinished(path: &Path) {
     if let Err(error) = fs::remove_file(path)
         && error.kind() != io::ErrorKind::NotFound
@@ -381,7 +382,7 @@ pub(crate) struct Receiver {
     meta: SnapshotMeta,
     path: PathBuf,
     file: File,
-    /// Number of bytes written, which is the offset of the next piece.
+    /// Number of bytes written, which is the offset of the next chunk.
     offset: u64,
     /// Number of bytes written at the last sync.
     synced: u64,
@@ -408,12 +409,12 @@ impl Receiver {
         })
     }
 
-    /// Returns whether the file must be synced after this piece.
+    /// Returns whether the file must be synced after this chunk.
     fn is_due_for_sync(&self, chunk: &ChunkWrite) -> bool {
         chunk.offset + chunk.data.len() as u64 - self.synced.min(chunk.offset) >= RECEIVE_SYNC_BYTES
     }
 
-    /// Appends the new part of a piece. A repeated piece has no effect.
+    /// Appends the new part of a chunk. A duplicate chunk has no effect.
     fn append(&mut self, chunk: &ChunkWrite) -> Result<(), StorageError> {
         let damaged = |reason| StorageError::SnapshotDamaged {
             path: self.path.clone(),
@@ -529,7 +530,7 @@ impl SnapshotFile {
         })
     }
 
-    /// Description of the snapshot.
+    /// Metadata of the snapshot.
     pub fn meta(&self) -> &SnapshotMeta {
         &self.meta
     }
@@ -542,10 +543,10 @@ impl SnapshotFile {
         }
     }
 
-    /// Reads the whole file and compares its checksum.
+    /// Reads the entire file and verifies its checksum.
     ///
     /// # Errors
-    /// [`StorageError::SnapshotDamaged`], or a failed disk.
+    /// [`StorageError::SnapshotDamaged`], or an I/O error.
     pub fn verify(&self) -> Result<(), StorageError> {
         let mut hasher = crc32fast::Hasher::new();
         let mut buffer = vec![0u8; BLOCK_BYTES];
@@ -571,7 +572,7 @@ impl SnapshotFile {
         Ok(())
     }
 
-    /// Like [`SnapshotFile::verify`], but damage is no error.
+    /// Like [`SnapshotFile::verify`], but returns false instead of an error if the file is corrupt.
     pub(crate) fn is_intact(&self) -> Result<bool, StorageError> {
         match self.verify() {
             Err(StorageError::SnapshotDamaged { .. }) => Ok(false),
@@ -579,7 +580,7 @@ impl SnapshotFile {
         }
     }
 
-    /// The rows, ascending. Each block is verified before its rows are given out.
+    /// Iterates over the rows in ascending order. Each block is verified before its rows are returned.
     pub(crate) fn rows(
         &self,
     ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), StorageError>> + '_, StorageError> {

@@ -1,10 +1,10 @@
-//! Checks the free disk space before it runs out.
+//! Monitors the free disk space, so that writes stop before it runs out.
 //!
 //! The space needed by the next merge of the state tables counts as used: deleted rows only free space through a merge,
-//! so there must always be enough for one. If the remaining free space is below the reserve, the core refuses
+//! so there must always be enough for one. If the remaining free space is below the reserve, the core rejects
 //! proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve, nothing is
-//! accepted. A level ends when the free space reaches 1.25 times its threshold, so that it does not change back and
-//! forth. Another program can still fill the volume between a check and a write. The write is then repeated later.
+//! accepted. For hysteresis, a level only ends when the free space reaches 1.25 times its threshold. Another program
+//! can still fill the volume between a check and a write. The write is then retried later.
 
 use std::io;
 use std::path::Path;
@@ -20,7 +20,7 @@ pub const RESERVE_BYTES: u64 = 512 << 20;
 /// For volumes smaller than this, the default reserve is a tenth of their size.
 const SMALL_VOLUME_BYTES: u64 = 5 << 30;
 
-/// For this long after a write has filled the volume, other failed writes are taken to have the same cause.
+/// For this long after a write has filled the volume, other failed writes are assumed to have the same cause.
 const FULL_FOR: Duration = Duration::from_secs(10);
 
 /// Size of a volume.
@@ -32,7 +32,7 @@ pub struct Volume {
     pub total_bytes: u64,
 }
 
-/// A function that returns the size of the volume with the data folder.
+/// A function that returns the size of the volume that contains the data directory.
 pub type SpaceProbe = Arc<dyn Fn() -> io::Result<Volume> + Send + Sync>;
 
 /// Queries the file system of `folder`, and on Linux the disk quotas of this process.
@@ -40,7 +40,7 @@ pub fn statvfs(folder: &Path) -> SpaceProbe {
     crate::platform::space_probe(folder)
 }
 
-/// True if a write was refused for lack of space, on the volume or within a disk quota.
+/// Returns whether a write failed because the volume is full or a disk quota is exceeded.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -48,15 +48,15 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
     )
 }
 
-/// The free disk space as seen by everything that writes large amounts: merges of the state tables, runs and snapshots.
-/// They check it before they begin. There is one for each open folder.
+/// The disk space budget of all large writers: merges of the state tables, runs and snapshots. They check it before
+/// they start. There is one for each open data directory.
 pub(crate) struct Room {
     probe: SpaceProbe,
     reserve_bytes: Option<u64>,
     merges: Mutex<Merges>,
-    /// Whether the level is not `Ample`. Merges are then made to free space, and not only to keep reads fast.
+    /// Whether the level is not `Ample`. Merges then run to free space, and not only to keep reads fast.
     is_short: AtomicBool,
-    /// Free bytes when the volume was last checked; 0 before.
+    /// Free bytes at the last check; 0 before the first one.
     free_bytes: AtomicU64,
     /// When a write last failed for lack of space.
     full_at: Mutex<Option<Instant>>,
@@ -107,7 +107,7 @@ impl Merges {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Measurement {
     free_bytes: u64,
-    /// Size written by the next merge, and by what is still in memory.
+    /// Bytes that will be written by the next merge and by flushing the data in memory.
     needed_bytes: u64,
     reserve_bytes: u64,
 }
@@ -131,12 +131,12 @@ impl Room {
     }
 
     /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
-    /// the log continues in the meantime and deletions must not be refused.
+    /// the log keeps growing in the meantime and deletions must not be rejected.
     pub(crate) fn check_merge(&self, bytes: u64) -> Result<(), NoRoom> {
         self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
-    /// Checks whether there is space for a run of rows besides the current merge.
+    /// Checks whether there is space for a run of rows in addition to the current merge.
     pub(crate) fn check_run(&self, bytes: u64) -> Result<(), NoRoom> {
         self.check(bytes, |seen, merges| {
             let left = merges.left_bytes(seen.free_bytes);
@@ -144,13 +144,12 @@ impl Room {
         })
     }
 
-    /// Checks whether there is space for a snapshot, or for the rows it contains, besides the next merge.
+    /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next merge.
     pub(crate) fn check_snapshot(&self, bytes: u64) -> Result<(), NoRoom> {
         self.check(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
 
-    /// If the free space cannot be determined, nothing is refused. The write will then report the problem with the
-    /// disk.
+    /// If the free space cannot be determined, the check passes. The write will then report the problem with the disk.
     fn check(
         &self,
         needed_bytes: u64,
@@ -169,7 +168,7 @@ impl Room {
         })
     }
 
-    /// A write has failed for lack of space. Its files will be deleted, and the volume then no longer looks full.
+    /// Records that a write failed for lack of space. Once its files are deleted, the volume no longer looks full.
     pub(crate) fn note_full(&self) {
         *self.full_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
@@ -206,7 +205,7 @@ impl Room {
         merged
     }
 
-    /// Counts bytes that were written by something other than a merge.
+    /// Records bytes that were written by something other than a merge.
     pub(crate) fn wrote(&self, bytes: u64) {
         if let Some(merge) = &mut self.merges().under_way {
             merge.others_bytes += bytes;
@@ -217,7 +216,7 @@ impl Room {
         self.is_short.load(Ordering::Relaxed)
     }
 
-    /// Free bytes when the volume was last checked; 0 before.
+    /// Free bytes at the last check; 0 before the first one.
     pub(crate) fn last_free_bytes(&self) -> u64 {
         self.free_bytes.load(Ordering::Relaxed)
     }
@@ -265,7 +264,7 @@ pub struct NoRoom {
 }
 
 impl NoRoom {
-    /// Nothing can be written at present.
+    /// Creates the error for a volume on which nothing can currently be written.
     pub(crate) fn at_all(needed_bytes: u64) -> NoRoom {
         NoRoom {
             needed_bytes,
@@ -274,7 +273,7 @@ impl NoRoom {
     }
 }
 
-/// Determines the level. It is kept, because leaving a level needs more free space than entering it.
+/// Tracks the free space level. The level is stored, because leaving it requires more free space than entering it.
 pub(crate) struct SpaceWatch {
     room: Arc<Room>,
     level: Space,
@@ -294,8 +293,8 @@ impl SpaceWatch {
         }
     }
 
-    /// Checks again. Returns the level if it has changed. If the free space cannot be determined, the level stays, and
-    /// the next write will report the problem with the disk.
+    /// Measures the free space. Returns the level if it has changed. If the free space cannot be determined, the level
+    /// is unchanged, and the next write will report the problem with the disk.
     pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<Space> {
         self.seen = self.room.measure(pending_bytes)?;
         let level = next_level(self.level, self.seen);
@@ -332,14 +331,14 @@ impl SpaceWatch {
         missing_after.div_ceil(2).max(missing_for_merge)
     }
 
-    /// Free space below which writes are refused: the reserve plus the size written by the next merge.
+    /// Free space below which writes are rejected: the reserve plus the size written by the next merge.
     pub(crate) fn wanted_bytes(&self) -> u64 {
         self.seen.reserve_bytes.saturating_add(self.seen.needed_bytes)
     }
 }
 
-/// The level after `level`. It only becomes critical when the volume is really almost full. At the low level there is
-/// still space for a merge, and deletions must be accepted.
+/// Computes the level that follows `level`. It only becomes critical when the volume is actually almost full. At the
+/// low level there is still space for a merge, and deletions must be accepted.
 fn next_level(level: Space, seen: Measurement) -> Space {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;

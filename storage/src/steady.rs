@@ -1,6 +1,6 @@
-//! Writing large files on the same disk as the log. The log is synced for every write. If hundreds of megabytes of
-//! another file were waiting to be written, these syncs would be delayed. So a large file is synced in pieces while it
-//! is written. fjall writes its tables itself; [`sync_new_tables`] syncs them from another thread.
+//! Incremental syncing of large files on the same disk as the log. The log is synced for every write, and hundreds of
+//! megabytes of another file's dirty pages would delay these syncs. So a large file is synced in chunks while it is
+//! written. fjall writes its tables itself; [`sync_new_tables`] syncs them from another thread.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-/// Maximum number of bytes not synced yet.
+/// Maximum number of unsynced bytes.
 const PIECE_BYTES: usize = 4 << 20;
 
 /// A file that is synced repeatedly while it grows.
@@ -27,7 +27,7 @@ impl SteadyFile {
         }
     }
 
-    /// Syncs the whole file.
+    /// Syncs the entire file.
     ///
     /// # Errors
     /// The disk failed.
@@ -35,7 +35,7 @@ impl SteadyFile {
         self.file.sync_all()
     }
 
-    /// Returns the file. Its last piece is not synced yet.
+    /// Returns the inner file. Its last chunk is not synced yet.
     pub fn into_file(self) -> File {
         self.file
     }
@@ -57,14 +57,14 @@ impl Write for SteadyFile {
     }
 }
 
-/// Interval at which new tables are looked at.
+/// Interval at which new tables are polled.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// Numbers of tables that may be missing, because an empty table is deleted.
+/// Tolerated gap in table numbers. Gaps occur because empty tables are deleted.
 const GAP: u64 = 8;
 
-/// Runs `merge`, and meanwhile syncs the tables that appear in `tables` in pieces. fjall syncs a table only when it is
-/// complete, which may be 64 MiB at once. An error is ignored: fjall syncs the same file again, and reports it.
+/// Runs `merge`, and concurrently syncs the tables that appear in `tables` in chunks. fjall syncs a table only when it
+/// is complete, which may be 64 MiB in one call. Errors are ignored: fjall syncs the same file again, and reports them.
 pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (end, ended) = mpsc::channel::<()>();
@@ -88,7 +88,7 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
     })
 }
 
-/// Highest number of a table in the folder.
+/// Highest table number in the directory.
 fn newest(tables: &Path) -> u64 {
     let names = fs::read_dir(tables).into_iter().flatten().flatten();
     let numbers = names.filter_map(|name| name.file_name().to_str()?.parse().ok());
@@ -112,7 +112,7 @@ impl Growing {
             }
         }
         let newest = self.files.len();
-        // Older ones are complete: a merge writes one table at a time, and the state writer another.
+        // Older tables are complete: a merge writes one table at a time, and the state writer another.
         self.files.drain(..newest.saturating_sub(2));
         for (file, synced) in &mut self.files {
             let written = file.metadata().map_or(0, |metadata| metadata.len());

@@ -2,20 +2,20 @@
 //!
 //! ```text
 //!  commit ──▶ `gathering` ─────▶ `storing` ────────▶ run in fjall
-//!             buffer in memory   the sealed buffer   sorted table files with the rows and their applied point, synced
+//!             buffer in memory   the sealed buffer   sorted table files with the rows and their applied position, synced
 //! ```
 //!
-//! The log is the durable copy of all applied data, so rows need not be stored at once. They are collected in a buffer
-//! (`Gather`), which readers search before fjall. The buffer is sealed when it has 8 MiB, when a caller wants to sync,
-//! when the node is idle, or when disk space is low. A thread then writes it as one *run*
+//! The log is the durable copy of all applied data, so rows need not be stored immediately. They are collected in a
+//! write buffer (`Gather`), which readers search before fjall. The buffer is sealed when it reaches 8 MiB, when a
+//! caller requests a sync, when the node is idle, or when disk space is low. A thread then writes it as one *run*
 //! (`Keyspace::start_ingestion`): the table files become part of the LSM tree without passing through fjall's journal
-//! and memtable. All rows of a run and their applied point (the last log entry that they include) become visible and
+//! and memtable. All rows of a run and their applied position (the last log entry that they include) become visible and
 //! durable atomically.
 //!
-//! After a crash, rows that were not stored are restored by applying the log again. So log entries may only be deleted
-//! up to the stored point ([`crate::Tables::sync`], [`crate::Tables::durable`]).
+//! After a crash, rows that were not stored are restored by replaying the log. So log entries may only be deleted up to
+//! the stored position ([`crate::Tables::sync`], [`crate::Tables::durable`]).
 //!
-//! What must hold, and what would go wrong otherwise:
+//! Invariants, and what would go wrong without them:
 //! 1. *Readers look at the buffers first and take fjall's snapshot afterwards*, and a buffer is dropped only after its
 //!    run is visible. Otherwise a row that is being stored could be missing in both places.
 //! 2. *fjall's memtable must be empty when a run is added.* fjall reads the memtable first, so older rows in it would
@@ -26,11 +26,11 @@
 //!    disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case 4. On
 //!    a small volume it waits earlier.
 //! 4. *A run is only started if there is enough disk space.* Until then its rows stay in memory and in the log. Commits
-//!    do not wait, because the entries still to be applied may free space. Memory stays limited, because the raft core
-//!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits likewise.
-//!    Any other failed write is final.
+//!    do not wait, because the entries still to be applied may free space. Memory stays bounded, because the Raft core
+//!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits in the
+//!    same way. Any other failed write is fatal.
 //!
-//! fjall's own background threads are switched off for this database, for the reason given in `merge.rs`.
+//! fjall's background threads are disabled for this database, for the reason given in `merge.rs`.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -55,45 +55,46 @@ use crate::space::{NoRoom, Room};
 use crate::table::{APPLIED_KEY, Context, encode_applied};
 use crate::verify::Verifier;
 
-/// Size at which a gather is stored. It determines the memory, the number of entries applied again after a crash, and how
-/// often runs are merged. Rows that change several times within it are stored once.
+/// Size at which a write buffer is flushed. It determines the memory use, the number of entries replayed after a crash,
+/// and how often runs are merged. Rows that change several times within one buffer are stored once.
 const GATHER_BYTES: usize = 8 << 20;
 
-/// While a gather is being stored, this many times the usual size may be collected, but not more than this part of the
-/// free disk space.
+/// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not beyond the
+/// fraction of the free disk space set by the divisor below.
 const BEHIND_FACTOR: usize = 8;
 const FREE_PART: u64 = 32;
 
-/// Size of the collected rows from which on commits are slowed down to [`SLOW_BYTES_PER_S`]. Writers would otherwise run
-/// into the limit at full speed, and then all wait until their timeout.
+/// Size of the buffered rows above which commits are throttled to [`SLOW_BYTES_PER_S`]. Otherwise writers would hit the
+/// limit at full speed, and then all stall until they time out.
 const SLOW_FROM_BYTES: usize = 2 * GATHER_BYTES;
 const SLOW_BYTES_PER_S: f64 = 4e6;
 
-/// When disk space is low, a run must wait for the previous merge, and this many times the usual size may be collected
-/// meanwhile. So deletions can continue, and history rows that are removed in this time are never written to disk.
+/// When disk space is low, a run must wait for the previous merge, and the write buffer may meanwhile grow to this
+/// multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are never
+/// written to disk.
 const SHORT_FACTOR: usize = 32;
 
 /// Number of runs at which the next one waits if they cannot be merged. It leaves a margin to [`RUNS_LISTED_MAX`].
 const RUNS_STUCK_MAX: usize = 200;
 
-/// Number of further runs that are stored if their removals make the merge fit.
+/// Number of additional runs that may be stored if their deletions make the merge fit.
 const RUNS_FREEING_MAX: usize = 40;
 
-/// Number of keys of a run that are looked up to estimate the size of the rows that it replaces: under load, and on a
-/// quiet node.
+/// Number of keys of a run that are sampled to estimate the size of the rows that it overwrites: under load, and
+/// (below) on an idle node.
 const SAMPLES_BUSY: usize = 32;
 const SAMPLES_QUIET: usize = 2_048;
 
-/// A node whose writes never pause counts as quiet if no gather has become full for this long.
+/// A node with continuous writes counts as idle if no write buffer has filled up for this long.
 const QUIET_AFTER: Duration = Duration::from_secs(60);
 
-/// Pause after a run has filled the volume.
+/// Retry delay after a run has filled the volume.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Interval at which a waiting thread checks again.
+/// Polling interval of a waiting thread.
 const POLL: Duration = Duration::from_millis(2);
 
-/// Interval at which it checks the disk space again.
+/// Interval at which a waiting thread rechecks the disk space.
 const POLL_ROOM: Duration = Duration::from_millis(50);
 
 /// The database of the state, and the rows still to be stored in it.
@@ -102,41 +103,43 @@ pub(crate) struct Store {
     pub(crate) folder: PathBuf,
     pub(crate) faults: Faults,
     layers: Mutex<Layers>,
-    /// Notified when a gather was sealed or stored, when there may be something to merge, or when the threads must end.
+    /// Notified when a write buffer was sealed or flushed, when there may be something to merge, or when the threads
+    /// must stop.
     changed: Condvar,
-    /// Held while a run is written. No merge begins meanwhile, so the tables of a failed run can be told from all others.
+    /// Held while a run is written. No merge starts meanwhile, so the tables of a failed run can be distinguished from
+    /// all others.
     writing_run: Mutex<()>,
     pub(crate) room: Arc<Room>,
     pub(crate) verifier: Verifier,
-    /// Estimated size of the stored rows that this process has removed or replaced since everything was last merged.
+    /// Estimated size of the stored rows that this process has deleted or overwritten since the last full merge.
     pub(crate) garbage_bytes: AtomicU64,
-    /// Sum of the largest row of each run that this process has stored since everything was last merged.
+    /// Sum of the sizes of the largest row of each run that this process has stored since the last full merge.
     pub(crate) largest_rows_bytes: AtomicU64,
-    /// Keeps the folder locked as long as it can be written to.
+    /// Keeps the data directory locked as long as the store can be written.
     _lock: Arc<Lock>,
 }
 
 /// Rows that are newer than those in fjall.
 struct Layers {
-    /// The applied point, including the collected rows.
+    /// The applied position, including the buffered rows.
     applied: LogBase,
     gathering: Arc<Gather>,
-    /// How full `gathering` is ([`Gather::put`]).
+    /// Fill level of `gathering` ([`Gather::put`]).
     gathered_bytes: usize,
-    /// The sealed gather being stored, with its applied point.
+    /// The sealed write buffer that is being flushed, with its applied position.
     storing: Option<(Arc<Gather>, LogBase)>,
-    /// The applied point stored in fjall.
+    /// The applied position stored in fjall.
     stored: LogBase,
-    /// The point up to which the rows are durable. (0, 0) until rows are first stored or synced after a start, because
-    /// the page cache does not prove that earlier data are on disk.
+    /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
+    /// because the page cache does not prove that earlier data is on disk.
     durable: LogBase,
-    /// Set if there is not enough disk space for the sealed gather.
+    /// Set if there is not enough disk space for the sealed write buffer.
     held: Option<NoRoom>,
-    /// False from the start, and from a full gather, until the next pause.
+    /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
     is_quiet: bool,
     /// When `is_quiet` last became false.
     busy_at: Instant,
-    /// Set when a pause has begun, until the thread has decided whether the gather is worth a run.
+    /// Set when writes have paused, until the thread has decided whether the write buffer is worth flushing.
     must_rest: bool,
     /// Set if there is a new run, or space has become low.
     has_merge_work: bool,
@@ -144,19 +147,19 @@ struct Layers {
     stuck: Option<Stuck>,
     /// The newest measurement while space was low.
     live: Option<Live>,
-    /// Lowest number of the tables that a failed run or merge may have left.
+    /// Lowest number of the tables that a failed run or merge may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
     closing: bool,
 }
 
-/// Reason why nothing is stored any more.
+/// The failure that has stopped the store.
 struct Failure {
-    /// The error for the first caller. Later callers only learn that there was one.
+    /// The error for the first caller. Later callers only learn that the store has failed.
     error: Option<StorageError>,
 }
 
-/// A consistent view of the collected rows, which readers search before fjall.
+/// A consistent view of the buffered rows, which readers search before fjall.
 pub(crate) struct Layered {
     pub(crate) gathering: GatherView,
     pub(crate) storing: Option<Arc<Gather>>,
@@ -164,19 +167,19 @@ pub(crate) struct Layered {
 }
 
 impl Layered {
-    /// The collected change of a key: `None` for no change, `Some(None)` for a removed row.
+    /// The buffered change of a key: `None` for no change, `Some(None)` for a deleted row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let older = || self.storing.as_ref()?.get(key);
         self.gathering.get(key).or_else(older)
     }
 
-    /// Size of the collected rows.
+    /// Size of the buffered rows.
     pub(crate) fn bytes(&self) -> u64 {
         let older = self.storing.as_ref().map_or(0, |gather| gather.bytes());
         (self.gathering.bytes() + older) as u64
     }
 
-    /// Collected changes of the keys in a range, ascending.
+    /// Buffered changes of the keys in a range, in ascending order.
     pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         let older = self.storing.as_ref();
         crate::gather::merged(
@@ -186,8 +189,8 @@ impl Layered {
     }
 }
 
-/// The store with its threads. Dropping it ends them after the current run and merge, and after a merge of large rows
-/// that is due. Rows that are not stored yet are restored from the log.
+/// The store with its threads. Dropping it stops them after the current run and merge, and after any due merge of large
+/// rows. Rows that are not stored yet are restored from the log.
 pub(crate) struct Stored {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
@@ -282,12 +285,12 @@ impl Store {
         self.changed.wait(layers).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The applied point, including collected rows.
+    /// The applied position, including buffered rows.
     pub(crate) fn applied(&self) -> LogBase {
         self.layers().applied
     }
 
-    /// The point up to which the rows are durable.
+    /// The position up to which the rows are durable.
     pub(crate) fn durable(&self) -> LogBase {
         self.layers().durable
     }
@@ -297,7 +300,7 @@ impl Store {
         self.layers().stored.id.index
     }
 
-    /// A consistent view of the collected rows with their applied point, and of the stored ones.
+    /// A consistent view of the buffered rows with their applied position, and of the stored rows.
     pub(crate) fn view(&self) -> (Layered, Snapshot) {
         let layers = self.layers();
         let gathered = Layered {
@@ -305,12 +308,12 @@ impl Store {
             storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
         };
-        // A run may be completed at the same time, but its rows are still in `storing`. A later run cannot be
-        // completed, because sealing its gather needs this lock.
+        // A run may complete concurrently, but its rows are still in `storing`. A later run cannot complete, because
+        // sealing its write buffer requires this lock.
         (gathered, self.tree.snapshot())
     }
 
-    /// The collected change of a key at this moment.
+    /// The currently buffered change of a key.
     pub(crate) fn gathered(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let layers = self.layers();
         let gathering = Arc::clone(&layers.gathering);
@@ -319,10 +322,10 @@ impl Store {
         gathering.get(key).or_else(|| storing?.get(key))
     }
 
-    /// Collects the rows of a commit with the new applied point.
+    /// Buffers the rows of a commit with the new applied position.
     ///
     /// # Errors
-    /// Storing rows has failed earlier, which is final.
+    /// An earlier flush has failed, which is fatal.
     ///
     /// # Panics
     /// If `point` is not higher than the current one: each range must be applied once and in order.
@@ -353,7 +356,7 @@ impl Store {
         Ok(())
     }
 
-    /// Waits as long as these changes take at [`SLOW_BYTES_PER_S`], or until the previous gather is stored.
+    /// Waits as long as these changes take at [`SLOW_BYTES_PER_S`], or until the previous write buffer is flushed.
     fn slow_down<'a>(&self, layers: MutexGuard<'a, Layers>, changes: &Changes) -> MutexGuard<'a, Layers> {
         let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / SLOW_BYTES_PER_S);
         let waited = self.changed.wait_timeout_while(layers, pause, |layers| {
@@ -362,7 +365,7 @@ impl Store {
         waited.unwrap_or_else(PoisonError::into_inner).0
     }
 
-    /// Maximum size of the rows collected while others are being stored.
+    /// Maximum size of the active write buffer while the previous one is being flushed.
     fn gathered_max(&self) -> usize {
         if self.room.is_short() {
             GATHER_BYTES * SHORT_FACTOR
@@ -372,9 +375,9 @@ impl Store {
         }
     }
 
-    /// Stores all collected rows and waits until they are durable.
+    /// Flushes all buffered rows and waits until they are durable.
     ///
-    /// [`StorageError::NoRoom`] is not final. The rows are in the log, and are stored when there is enough space.
+    /// [`StorageError::NoRoom`] is not fatal. The rows are in the log, and are flushed when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
         self.fault(Point::StateSync)?;
         let mut layers = self.layers();
@@ -396,7 +399,7 @@ impl Store {
         }
     }
 
-    /// Called after an installation, when everything is durable up to `point` and no rows are collected.
+    /// Called after a snapshot installation, when everything up to `point` is durable and no rows are buffered.
     pub(crate) fn installed(&self, point: LogBase) {
         let mut layers = self.layers();
         assert!(
@@ -408,15 +411,15 @@ impl Store {
         self.wake_merges();
     }
 
-    /// Frees memory and the space of removed rows when the node is idle. Does not wait.
+    /// Frees memory and the space of deleted rows when the node is idle. Does not block.
     pub(crate) fn rest(&self) {
         let mut layers = self.layers();
         (layers.is_quiet, layers.must_rest) = (true, true);
         self.changed.notify_all();
     }
 
-    /// Stores the collected rows when disk space is low, so that merging them can free the space of removed rows. Does
-    /// not wait.
+    /// Flushes the buffered rows when disk space is low, so that merging them can free the space of deleted rows. Does
+    /// not block.
     pub(crate) fn free_room(&self) -> Result<(), StorageError> {
         // Runs that cannot be merged would only pile up.
         if self.layers().stuck.is_none() && !self.verifier.is_state_damaged() {
@@ -436,7 +439,7 @@ impl Store {
         Ok(())
     }
 
-    /// True while a run cannot be stored.
+    /// Returns whether a flush is waiting for disk space.
     pub(crate) fn is_held(&self) -> bool {
         self.layers().held.is_some()
     }
@@ -450,7 +453,7 @@ impl Store {
         self.layers().closing
     }
 
-    /// Returns whether the merge was stuck before.
+    /// Records whether the next merge is blocked. Returns whether it was blocked before.
     pub(crate) fn set_stuck(&self, stuck: Option<Stuck>) -> bool {
         std::mem::replace(&mut self.layers().stuck, stuck).is_some()
     }
@@ -459,7 +462,7 @@ impl Store {
         self.layers().live = Some(live);
     }
 
-    /// The size of the live rows; `None` until it was measured since space became low.
+    /// The size of the live rows; `None` if it has not been measured since space became low.
     pub(crate) fn live(&self) -> Option<Live> {
         let mut layers = self.layers();
         layers.live = layers.live.filter(|_| self.room.is_short());
@@ -472,7 +475,7 @@ impl Store {
         self.changed.notify_all();
     }
 
-    /// Waits until there may be something to merge, or for this time. Returns false when the thread must end.
+    /// Waits until there may be something to merge, or until the timeout. Returns false when the thread must stop.
     pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
         let idle = |layers: &mut Layers| !layers.has_merge_work && !layers.closing;
         let waited = self.changed.wait_timeout_while(self.layers(), timeout, idle);
@@ -481,7 +484,7 @@ impl Store {
         !layers.closing
     }
 
-    /// Waits for this time, or until the threads must end.
+    /// Sleeps for `time`, or until the threads must stop.
     pub(crate) fn pause(&self, time: Duration) {
         drop(
             self.changed
@@ -489,20 +492,20 @@ impl Store {
         );
     }
 
-    /// Size of the collected rows that will be written to a table.
+    /// Size of the buffered rows that will be written to a table.
     pub(crate) fn pending_bytes(&self) -> u64 {
         let layers = self.layers();
         let storing = layers.storing.as_ref().map_or(0, |(gather, _)| gather.bytes());
         (layers.gathering.bytes() + storing) as u64
     }
 
-    /// Returns an error if storing has failed, so that this is noticed even without new commits.
+    /// Returns an error if a flush has failed, so that the failure is noticed even without new commits.
     pub(crate) fn check(&self) -> Result<(), StorageError> {
         self.layers().check()
     }
 
-    /// Runs a thread. A panic in it is reported like a failed write. Otherwise commits could wait for ever for a thread
-    /// that no longer exists.
+    /// Runs the body of a thread. A panic is reported like a failed write. Otherwise commits could wait forever for a
+    /// thread that no longer exists.
     fn run(&self, work: fn(&Store) -> Result<(), StorageError>) {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
             .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
@@ -541,14 +544,14 @@ impl Store {
         }
     }
 
-    /// Waits until a run of this gather can be written. Returns false if the thread must end before.
+    /// Waits until this write buffer can be written as a run. Returns false if the thread must stop first.
     fn wait_for_room(&self, gather: &Gather) -> bool {
         let bytes = gather.bytes() as u64;
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
             let mut room = self.room.check_run(bytes);
             if room.is_err() && self.room.is_merging() {
-                // The end of the merge will free space.
+                // The merge will free space when it finishes.
                 std::thread::sleep(POLL);
                 continue;
             }
@@ -576,7 +579,7 @@ impl Store {
         }
     }
 
-    /// Records whether the sealed gather must wait for disk space.
+    /// Records whether the sealed write buffer must wait for disk space.
     fn hold(&self, layers: &mut Layers, no_room: Option<NoRoom>) {
         let was_held = std::mem::replace(&mut layers.held, no_room).is_some();
         if was_held == no_room.is_some() {
@@ -595,7 +598,8 @@ impl Store {
         }
     }
 
-    /// Writes the rows and the applied point as one run. If the volume fills meanwhile, the gather stays sealed.
+    /// Writes the rows and the applied position as one run. If the volume fills meanwhile, the write buffer stays
+    /// sealed.
     fn store(&self, gather: &Gather, point: LogBase) -> Result<(), StorageError> {
         self.fault(Point::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
@@ -615,8 +619,8 @@ impl Store {
         self.room.wrote(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
-        // Cleared last: nothing else may write to fjall while a gather is being stored, and an installation waits until
-        // this is `None`.
+        // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and an installation
+        // waits until this is `None`.
         let mut layers = self.layers();
         layers.storing = None;
         (layers.stored, layers.durable) = (point, point);
@@ -625,7 +629,7 @@ impl Store {
         Ok(())
     }
 
-    /// Estimates the size of the stored rows that a gather removes or replaces, from a sample of its keys.
+    /// Estimates the size of the stored rows that a write buffer deletes or overwrites, from a sample of its keys.
     fn replaced_bytes(&self, gather: &Gather) -> u64 {
         let (keys, count) = gather.sample(if self.is_quiet() {
             SAMPLES_QUIET
@@ -635,7 +639,7 @@ impl Store {
         let stored_bytes = |key: &Bytes| match self.tree.keyspace.size_of(key) {
             Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
             Err(_) => {
-                // The estimate can do without this row. The verifier finds out what is wrong, and reports it.
+                // Skip this row in the estimate. The verifier diagnoses and reports the problem.
                 self.verifier.hurry();
                 0
             }
@@ -643,8 +647,8 @@ impl Store {
         keys.iter().map(stored_bytes).sum::<u64>() * count as u64 / keys.len().max(1) as u64
     }
 
-    /// Atomically applies these ascending changes of about `bytes`, and sets the applied point to `point`. They are
-    /// durable when this returns. After [`StorageError::NoRoom`] nothing has changed.
+    /// Atomically applies these ascending changes of about `bytes`, and sets the applied position to `point`. They are
+    /// durable when this returns. After [`StorageError::NoRoom`], nothing has changed.
     pub(crate) fn write_run(
         &self,
         point: LogBase,
@@ -674,8 +678,8 @@ impl Store {
         })
     }
 
-    /// Carries out a run or a merge of about `bytes`. If it fails, its files are left to [`Store::remove_unfinished`], and a
-    /// full volume becomes [`StorageError::NoRoom`].
+    /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished`],
+    /// and a full volume is reported as [`StorageError::NoRoom`].
     pub(crate) fn write_tables(
         &self,
         bytes: u64,
@@ -694,8 +698,8 @@ impl Store {
         Err(NoRoom::at_all(bytes).into())
     }
 
-    /// Waits for the run that is being written, and deletes what failed runs and merges have left. Only for the merging
-    /// thread, before each merge.
+    /// Waits for the run that is being written, and deletes the files left by failed runs and merges. Only called by
+    /// the merge thread, before each merge.
     pub(crate) fn remove_unfinished(&self) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(first) = self.layers().unfinished_from else {
@@ -719,7 +723,8 @@ impl Store {
             .map_err(|source| StorageError::file("cannot write", &self.folder, source))
     }
 
-    /// The error for a failed read or write. Unless the volume is full, the verifier looks for damage.
+    /// Converts the error of a failed read or write. Unless the volume is full, also triggers the verifier to check for
+    /// corruption.
     pub(crate) fn error(&self, source: fjall::Error) -> StorageError {
         let error = StorageError::state(&self.folder, source);
         if !error.is_full() {
@@ -730,11 +735,11 @@ impl Store {
 }
 
 impl Layers {
-    /// Seals the current gather so that it will be stored. No other gather may be in the process of being stored.
+    /// Seals the active write buffer so that it will be flushed. No other flush may be in progress.
     fn seal(&mut self) {
         assert!(self.storing.is_none(), "a write buffer is already being flushed");
-        // After an idle time the memory is freed. Under load the next gather gets its capacity at once, so that it need
-        // not grow step by step.
+        // When idle, free the memory. Under load, preallocate the next write buffer, so that it need not grow
+        // incrementally.
         let next = if self.is_quiet {
             Gather::default()
         } else {
@@ -745,13 +750,13 @@ impl Layers {
         self.storing = Some((gather, self.applied));
     }
 
-    /// Returns whether the next commit must wait for the current gather to be stored. It does not wait if that is
-    /// delayed by a lack of disk space.
+    /// Returns whether the next commit must wait for the current flush. It does not wait if the flush is delayed by a
+    /// lack of disk space.
     fn must_wait(&self, gathered_max: usize) -> bool {
         self.storing.is_some() && self.gathered_bytes >= gathered_max && self.held.is_none()
     }
 
-    /// Returns whether storing does not keep up with the commits.
+    /// Returns whether flushing lags behind the commits.
     fn is_behind(&self) -> bool {
         self.storing.is_some() && self.gathered_bytes >= SLOW_FROM_BYTES && self.held.is_none()
     }

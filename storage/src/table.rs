@@ -1,9 +1,9 @@
-//! The state tables: the data of the state machine, in a fjall database of its own (`state/`).
+//! The state tables: the data of the state machine, in a separate fjall database (`state/`).
 //!
 //! There is one keyspace. A key consists of the table's number (one byte) and the row's key. Each batch contains its
-//! applied point, so rows and point always match. Rows are collected in memory and stored in large groups (`store.rs`).
-//! The log is the durable copy, and rows lost in a crash are restored by applying it again. Before the log is cut,
-//! [`Tables::sync`] makes the rows durable.
+//! applied position, so rows and position always match. Rows are buffered in memory and flushed in large groups
+//! (`store.rs`). The log is the durable copy, and rows lost in a crash are restored by replaying it. Before the log is
+//! compacted, [`Tables::sync`] makes the rows durable.
 
 use std::ops::{Bound, Range};
 use std::path::Path;
@@ -28,14 +28,14 @@ use crate::store::{Layered, Store, Stored};
 use crate::verify::Verifier;
 use crate::{database, journal};
 
-/// Time limit for removing the journals of version 0.1. After it, a later start will remove them.
+/// Timeout for removing the journals of version 0.1. If it expires, a later startup removes them.
 const JOURNALS_MAX: Duration = Duration::from_secs(10);
 
-/// Size of a block in a table. Rows are mostly written and scanned at the start, and are seldom read individually.
+/// Size of a block in a table. Rows are mostly written, and scanned at startup; they are rarely read individually.
 const BLOCK_BYTES: u32 = 16 << 10;
 
-/// Size of the block cache for each core, and its bounds. Frequently used rows are kept in memory by the state machine
-/// itself. But fjall splits the cache into four parts for each core, and each part must hold some blocks.
+/// Size of the block cache per core, and its bounds. The state machine itself keeps frequently used rows in memory. But
+/// fjall splits the cache into four shards per core, and each shard must hold several blocks.
 const CACHE_BYTES_PER_CORE: u64 = 1 << 20;
 const CACHE_BYTES_MIN: u64 = 4 << 20;
 const CACHE_BYTES_MAX: u64 = 64 << 20;
@@ -47,13 +47,13 @@ pub const KEY_BYTES_MAX: usize = 60_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Table(pub u8);
 
-/// Rows of this crate itself: the applied point, and the mark of an unfinished installation. Not accessible to callers,
-/// and not part of snapshots.
+/// The table of this crate's internal rows: the applied position, and the marker of an unfinished installation. Not
+/// accessible to callers, and not part of snapshots.
 const OWN: Table = Table(0);
 pub(crate) const APPLIED_KEY: [u8; 2] = [0, b'a'];
 pub(crate) const INSTALLING_KEY: [u8; 2] = [0, b'i'];
 
-/// What the tables share with the rest of an open folder.
+/// Resources that the tables share with the rest of an open data directory.
 pub(crate) struct Context {
     pub(crate) paths: Paths,
     pub(crate) room: Arc<Room>,
@@ -61,15 +61,15 @@ pub(crate) struct Context {
     pub(crate) lock: Arc<Lock>,
 }
 
-/// The state tables. Clones share them. When the last clone is dropped, rows that are not stored yet are left to the
-/// log. So call [`Tables::sync`] before a planned end.
+/// The state tables. Clones share the same tables. When the last clone is dropped, unflushed rows remain only in the
+/// log. So call [`Tables::sync`] before a graceful shutdown.
 #[derive(Clone)]
 pub struct Tables(Arc<Stored>);
 
 impl Tables {
-    /// Opens or creates the tables. The scanner must have checked the folder before.
+    /// Opens or creates the tables. The scanner must have checked the directory first.
     ///
-    /// `Ok(None)` if the record of the applied point is damaged.
+    /// Returns `Ok(None)` if the record of the applied position is corrupt.
     pub(crate) fn open(context: &Context) -> Result<Option<Tables>, StorageError> {
         let folder = context.paths.state();
         let error = |source| StorageError::state(&folder, source);
@@ -80,7 +80,7 @@ impl Tables {
             remove_journals(&folder).map_err(error)?;
         }
         let db = database::open(&folder, cache_bytes(), false).map_err(error)?;
-        // A filter or index in one piece can be too large for the cache. Each lookup would then read all of it.
+        // An unpartitioned filter or index can be too large for the cache. Each lookup would then read all of it.
         let options = || {
             KeyspaceCreateOptions::default()
                 .data_block_size_policy(BlockSizePolicy::all(BLOCK_BYTES))
@@ -110,8 +110,8 @@ impl Tables {
         self.store().applied()
     }
 
-    /// The point up to which the rows are known to be durable. It advances with each [`Tables::sync`], and also when
-    /// enough rows were collected and stored.
+    /// The position up to which the rows are known to be durable. It advances with each [`Tables::sync`], and whenever
+    /// a full write buffer has been flushed.
     pub fn durable(&self) -> LogBase {
         self.store().durable()
     }
@@ -145,8 +145,8 @@ impl Tables {
         }
     }
 
-    /// A consistent view of the rows and their applied point. Keep it only as long as needed, because it prevents
-    /// replaced rows from being freed in memory and on disk.
+    /// A consistent view of the rows and their applied position. Keep it only as long as needed, because it prevents
+    /// overwritten rows from being freed in memory and on disk.
     pub fn view(&self) -> TablesView {
         let (gathered, stored) = self.store().view();
         TablesView {
@@ -156,10 +156,10 @@ impl Tables {
         }
     }
 
-    /// Makes all rows up to the applied point durable and returns that point.
+    /// Makes all rows up to the applied position durable and returns that position.
     ///
     /// # Errors
-    /// [`StorageError::NoRoom`], after which the rows are stored later. Any other failed write or sync is final.
+    /// [`StorageError::NoRoom`], after which the rows are flushed later. Any other failed write or sync is fatal.
     pub fn sync(&self) -> Result<LogBase, StorageError> {
         self.store().sync()
     }
@@ -169,20 +169,20 @@ impl Tables {
         self.store().tree.levels().all_bytes()
     }
 
-    /// The verification of these tables and of the log.
+    /// The verifier of these tables and of the log.
     pub fn verifier(&self) -> &Verifier {
         &self.store().verifier
     }
 }
 
-/// Changes made by one applied range. If several concern the same row, the last one wins.
+/// Changes from applying one range of entries. If several affect the same row, the last one wins.
 pub struct TablesBatch {
     tables: Tables,
     changes: Changes,
 }
 
 impl TablesBatch {
-    /// Makes room for so many further rows, whose values have this total size. More may be added.
+    /// Reserves capacity for `rows` additional rows with values of this total size. More rows may be added.
     pub fn reserve(&mut self, rows: usize, value_bytes: usize) {
         self.changes.reserve(rows, value_bytes);
     }
@@ -204,14 +204,14 @@ impl TablesBatch {
         self.changes.delete(table.0, key);
     }
 
-    /// Makes the rows and the new applied point visible atomically. They become durable later, also atomically. Waits
-    /// if rows are committed faster than they can be stored.
+    /// Makes the rows and the new applied position visible atomically. They become durable later, also atomically.
+    /// Blocks if rows are committed faster than they can be flushed.
     ///
     /// # Errors
-    /// Storing earlier rows has failed. This is final, and the process should restart.
+    /// An earlier flush has failed. This is fatal, and the process should restart.
     ///
     /// # Panics
-    /// If `applied` is not higher than the current point: each range must be applied once and in order.
+    /// If `applied` is not higher than the current position: each range must be applied once and in order.
     pub fn commit(self, applied: LogBase) -> Result<(), StorageError> {
         self.tables.store().commit(self.changes, applied)
     }
@@ -273,7 +273,7 @@ impl TablesView {
         self.tables.size_bytes() + self.gathered.bytes()
     }
 
-    /// All rows of all tables except this crate's own, with complete keys.
+    /// All rows of all tables except the internal one, with complete keys.
     pub(crate) fn rows_from_first_table(&self) -> Rows {
         let start = row_key(Table(OWN.0 + 1), &[]);
         self.rows(&KeyRange { start, end: None }, 0)
@@ -355,8 +355,7 @@ fn cache_bytes() -> u64 {
 fn remove_journals(folder: &Path) -> fjall::Result<()> {
     let db = database::open(folder, CACHE_BYTES_MIN, true)?;
     let data = db.keyspace("data", KeyspaceCreateOptions::default)?;
-    // Written again without a change: fjall only flushes a memtable that is not empty, and only a flush removes
-    // journals.
+    // Rewrite the row unchanged: fjall only flushes a memtable that is not empty, and only a flush removes journals.
     if let Some(applied) = data.get(APPLIED_KEY)? {
         data.insert(APPLIED_KEY, applied)?;
     }
@@ -388,7 +387,7 @@ fn row_key(table: Table, key: &[u8]) -> Bytes {
     bytes.freeze()
 }
 
-/// Encodes the applied point: version, index, term, checksum and crc32.
+/// Encodes the applied position: version, index, term, checksum and crc32.
 pub(crate) fn encode_applied(applied: LogBase) -> Bytes {
     let mut out = vec![1];
     put_base(&mut out, applied);
@@ -400,7 +399,7 @@ fn decode_applied(bytes: &[u8]) -> Option<LogBase> {
     (fields.0.len() == 21 && fields.u8() == 1).then(|| take_base(&mut fields))
 }
 
-/// Returns whether this is a complete key as found in snapshots, and not of a row of this crate itself.
+/// Returns whether this is a complete key as found in snapshots, and not the key of an internal row.
 pub(crate) fn is_user_key(key: &[u8]) -> bool {
     key.first().is_some_and(|table| *table != OWN.0) && key.len() <= WHOLE_KEY_BYTES_MAX
 }

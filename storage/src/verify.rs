@@ -1,10 +1,10 @@
-//! Verifies the tables of a running node, so that damage is found while peers and backups still have a good copy.
+//! Scrubs the tables of a running node, so that corruption is detected while peers and backups still have a good copy.
 //!
-//! Most of the history is never read, and a merge may be months away. So a thread compares every table and manifest of
-//! both databases with its checksum: after a start, and then once a day. It uses 3 % of the disk's time. After a failed
-//! read it verifies at once and at full speed.
+//! Most of the history is never read, and the next merge may be months away. So a thread verifies the checksum of every
+//! table and manifest of both databases: after startup, and then once a day. It uses 3% of the disk time. After a
+//! failed read, it verifies immediately and at full speed.
 //!
-//! Nothing is recorded on the disk. After a restart the same damage is found again.
+//! Results are not persisted. After a restart, the same corruption is detected again.
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -16,40 +16,40 @@ use crate::dir::Paths;
 use crate::error::StorageError;
 use crate::journal::Database;
 
-/// Time between the beginnings of two passes.
+/// Interval between the starts of two passes.
 const EVERY: Duration = Duration::from_secs(24 * 3_600);
 
-/// The same after a pass that has failed or found damage. An operator may have put a good file back.
+/// Interval after a pass that failed or found corruption. An operator may have restored a good file.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
 
-/// Interval at which the thread looks at the clock. The first pass begins this long after the start.
+/// Interval at which the thread checks the clock. The first pass starts this long after startup.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// After each piece, the thread pauses for this many times as long as the piece took.
+/// After each chunk, the thread pauses for this multiple of the time that the chunk took.
 const PAUSE_FACTOR: u32 = 32;
 
 /// Time after which a finding is checked again. A merge may have replaced the file while it was being read.
 const RECHECK_AFTER: Duration = Duration::from_millis(100);
 
-/// What the newest pass has found.
+/// Result of the latest verification pass.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// A sentence for each damaged file of the log.
+    /// One message for each corrupt file of the log.
     pub log: Vec<String>,
-    /// A sentence for each damaged file of the state.
+    /// One message for each corrupt file of the state.
     pub state: Vec<String>,
     /// When the last complete pass ended.
     pub verified_at: Option<SystemTime>,
 }
 
 impl Verdict {
-    /// The sentences of both databases.
+    /// The corruption messages of both databases.
     pub fn damage(&self) -> Vec<String> {
         [self.log.clone(), self.state.clone()].concat()
     }
 }
 
-/// The verification of a data folder. Clones share it.
+/// Verifies the files of a data directory. Clones share the same state.
 #[derive(Clone, Debug)]
 pub struct Verifier(Arc<Shared>);
 
@@ -77,17 +77,18 @@ impl Verifier {
         }))
     }
 
-    /// What the newest pass has found.
+    /// Result of the latest verification pass.
     pub fn verdict(&self) -> Verdict {
         self.progress().verdict.clone()
     }
 
-    /// True if the state is known to have a damaged file.
+    /// Returns whether the state is known to have a corrupt file.
     pub fn is_state_damaged(&self) -> bool {
         !self.progress().verdict.state.is_empty()
     }
 
-    /// Finds out whether damage explains a failed read. Verifies everything at full speed, unless damage is known. Blocks.
+    /// Determines whether corruption explains a failed read. Verifies everything at full speed, unless corruption is
+    /// already known. Performs blocking I/O.
     pub fn confirm(&self) -> Verdict {
         if !self.is_state_damaged() {
             self.pass(&mut |_| ControlFlow::Continue(()));
@@ -95,14 +96,14 @@ impl Verifier {
         self.verdict()
     }
 
-    /// A read has failed. Lets the thread verify at once, unless damage is known.
+    /// Requests an immediate pass after a failed read, unless corruption is already known.
     pub(crate) fn hurry(&self) {
         let mut progress = self.progress();
         progress.is_urgent |= progress.verdict.state.is_empty();
         self.0.changed.notify_all();
     }
 
-    /// Starts the thread. It ends when the result is dropped.
+    /// Starts the thread. It stops when the returned handle is dropped.
     pub(crate) fn start(&self) -> Result<Verifying, StorageError> {
         let verifier = self.clone();
         let builder = std::thread::Builder::new().name("verifier".into());
@@ -120,7 +121,7 @@ impl Verifier {
     }
 
     fn run(&self) {
-        // The wall clock counts, because it goes on while a machine is suspended. If it is set back, a pass is due.
+        // Use the wall clock, because it keeps running while a machine is suspended. If it is set back, a pass is due.
         let (mut begun, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
         while self
             .wait(LOOK_EVERY, |progress| progress.is_closing)
@@ -138,7 +139,7 @@ impl Verifier {
         }
     }
 
-    /// Waits for this time or until `ends` holds. Breaks if the thread must end.
+    /// Waits for `time` or until `ends` returns true. Breaks if the thread must stop.
     fn wait(&self, time: Duration, ends: impl Fn(&Progress) -> bool) -> ControlFlow<()> {
         let waited = self
             .0
@@ -176,7 +177,7 @@ impl Verifier {
             if pause(Duration::ZERO).is_break() {
                 return Ok(Vec::new());
             }
-            // A table that cannot be read must not hide damage in the others.
+            // A table that cannot be read must not hide corruption in the others.
             match table.verify_slowly(pause) {
                 Ok(damage) => suspected.extend(damage.map(|_| table)),
                 Err(error) => unreadable = Some(error),
@@ -202,7 +203,7 @@ impl Verifier {
         Ok(lasting.cloned().chain(listed.map(|(_, damage)| damage)).collect())
     }
 
-    /// Logs new damage. Returns the number of damaged files.
+    /// Logs newly found corruption. Returns the number of corrupt files.
     fn record(&self, database: Database, found: Vec<Damage>) -> usize {
         let verdict = &mut self.progress().verdict;
         let known = match database {

@@ -1,9 +1,9 @@
 //! An increasing number that is reserved in advance, so that a restarted process continues above all numbers used
 //! before.
 //!
-//! Naming takes thousands of timestamps per second from memory. The disk only contains a *high-water mark* above all of
+//! Naming issues thousands of timestamps per second from memory. The disk only stores a *high-water mark* above all of
 //! them. It is raised before the timestamps reach it, and so rarely that nothing has to wait for it. The file is
-//! replaced as a whole. If it is damaged, the owner gets an error and has to rely on the wall clock alone.
+//! replaced atomically. If it is corrupt, the owner gets an error and has to rely on the wall clock alone.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use crate::fault::Faults;
 const MAGIC: &[u8; 8] = b"rnacosWM";
 /// Size of the data between the magic number and the checksum.
 const BYTES: usize = 17;
-/// The same size in files of versions before [`Watermark::ahead_ms`] was added.
+/// Size of the data in files written before [`Watermark::ahead_ms`] was added.
 const EARLIER_BYTES: usize = 9;
 
 /// Contents of the file.
@@ -33,12 +33,12 @@ pub struct Watermark {
     pub ahead_ms: u64,
 }
 
-/// The file `naming` in a data folder.
+/// The file `naming` in a data directory.
 #[derive(Clone, Debug)]
 pub struct WatermarkFile(PathBuf);
 
 impl WatermarkFile {
-    /// The file of a data folder.
+    /// The watermark file in the given data directory.
     pub fn in_folder(folder: impl AsRef<Path>) -> WatermarkFile {
         WatermarkFile(folder.as_ref().join("naming"))
     }
@@ -46,7 +46,7 @@ impl WatermarkFile {
     /// Reads the file written by the previous process; `None` if there is none.
     ///
     /// # Errors
-    /// The file cannot be read or is damaged.
+    /// The file cannot be read or is corrupt.
     pub fn load(&self) -> Result<Option<Watermark>, StorageError> {
         let damaged = || {
             let source = io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt");
@@ -57,7 +57,7 @@ impl WatermarkFile {
             .transpose()
     }
 
-    /// Atomically replaces and syncs the file. Blocks.
+    /// Atomically replaces and syncs the file. Performs blocking I/O.
     ///
     /// # Errors
     /// The disk failed. The previous contents remain valid.

@@ -1,29 +1,29 @@
-//! The log writer: one thread, which is the only one that writes `wal/`, the mark and received snapshots.
+//! The log writer: the only thread that writes `wal/`, the mark and received snapshots.
 //!
-//! The *mark* is a small file outside the log. It says up to which entry the log must exist, and repeats term and vote.
-//! If the log ends earlier at a start, entries were lost, and the node becomes *suspect*: nobody counts its votes and
-//! acknowledgements until a leader has sent it everything again.
+//! The *mark* is a small file outside the log. It records up to which entry the log must exist, and duplicates the term
+//! and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes and
+//! acknowledgements do not count until a leader has refilled its log.
 //!
-//! In each turn it takes all queued writes, reduces them to one final operation per key, commits them as one synced
-//! fjall batch, and completes all of them in order. Writes that arrive during a sync are queued and share the next one.
-//! The thread never delays a write to wait for others.
+//! In each iteration, the thread takes all queued writes, reduces them to one final operation per key, commits them as
+//! one synced fjall batch, and completes all of them in order (group commit). Writes that arrive during a sync are
+//! queued and share the next one. The thread never delays a write to wait for others.
 //!
-//! Steps of a turn, each durable before the next begins:
-//! 1. Pieces of snapshots are written as they arrive.
+//! Steps of an iteration, each durable before the next starts:
+//! 1. Snapshot chunks are written as they arrive.
 //! 2. If the batch removes entries at the end of the log, at or below the mark, the mark is lowered. Otherwise a crash
 //!    after step 3 would make a healthy node look as if it had lost entries.
 //! 3. The batch is committed.
 //! 4. If the term or the vote has changed, or the node becomes suspect or healthy, the mark is written. A vote must be
-//!    in the log and in the mark before it is sent: if one of them is damaged later, the other prevents a second vote
+//!    in the log and in the mark before it is sent: if one of them is corrupted later, the other prevents a second vote
 //!    in the same term.
 //! 5. The writes are reported as complete, and the messages that depend on them may be sent.
 //!
-//! Between turns the mark follows the log: every 8 MiB or every second during writes, and to the exact end after a
-//! short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete old
-//! journals and tables.
+//! Between iterations, the mark advances with the log: every 8 MiB or every second during writes, and to the exact end
+//! after a short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete
+//! old journals and tables.
 //!
-//! A write that fails because the volume is full is repeated when there is room (`writer/room.rs`). After any other
-//! failed write or sync nothing more is written or completed.
+//! A write that fails because the volume is full is retried when there is free space (`writer/room.rs`). After any
+//! other failed write or sync, no more writes are performed or completed.
 
 mod cleaner;
 mod fold;
@@ -59,14 +59,14 @@ use crate::space::{NoRoom, Room, SpaceWatch};
 use crate::table::Tables;
 use crate::verify::Verifying;
 
-/// Maximum size of the entries in one batch; the other queued writes wait for the next one. This limits the time of a
-/// sync and the memory of a batch. A single write that is larger still gets a batch of its own.
+/// Maximum size of the entries in one batch; the other queued writes wait for the next one. This limits the duration of
+/// a sync and the memory of a batch. A single larger write gets its own batch.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 /// Maximum number of writes ([`Persist`]) in one batch.
 const BATCH_PERSISTS_MAX: usize = 4_096;
 
-/// Bytes of log after which the mark is raised.
+/// Number of log bytes after which the mark is raised.
 const MARK_LAG_BYTES: u64 = 8 << 20;
 
 /// Time after which the mark is raised if there were writes.
@@ -75,17 +75,18 @@ const MARK_LAG: Duration = Duration::from_secs(1);
 /// Time without writes after which the mark is raised to the exact end of the log.
 const IDLE: Duration = Duration::from_millis(100);
 
-/// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches a second,
-/// and no disk can lose its whole reserve within this time.
+/// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
+/// and no disk can lose its entire reserve within this time.
 const MEASURE_EVERY: Duration = Duration::from_millis(10);
 
-/// Length of a pause after which the memtables are flushed.
+/// Idle time after which the memtables are flushed.
 const REST_AFTER: Duration = Duration::from_secs(10);
 
 /// Interval at which the thread checks the disk space and the state of fjall.
 const WATCH: Duration = Duration::from_secs(2);
 
-/// Reports of the log writer. The callback gets them in order on the log writer's thread, and must not block.
+/// Events reported by the log writer. The callback receives them in order on the log writer's thread, and must not
+/// block.
 #[derive(Debug)]
 pub enum Completion {
     /// This write and all earlier ones are durable, so `then_send` may be sent. There is one report for all writes
@@ -93,28 +94,28 @@ pub enum Completion {
     Persisted {
         /// Token of the last write.
         token: Token,
-        /// Messages that depend on these writes, in order. Acknowledgements that a later one covers are left out.
+        /// Messages that depend on these writes, in order. Acknowledgements that a later one implies are omitted.
         then_send: Vec<(NodeId, Message)>,
     },
-    /// A snapshot that was being received is refused. Its file has been deleted. The acknowledgement of this piece is
-    /// missing from the [`Completion::Persisted`] that follows.
+    /// An incoming snapshot was rejected, and its file was deleted. The following [`Completion::Persisted`] omits the
+    /// acknowledgement of this chunk.
     SnapshotRefused {
         /// The snapshot as the leader announced it.
         meta: SnapshotMeta,
-        /// Why it is refused.
+        /// Why the snapshot was rejected.
         reason: SnapshotRefusal,
     },
-    /// The level of free disk space, reported at the start and after every change.
+    /// The level of free disk space, reported at startup and after every change.
     Space(Space),
-    /// A write or sync has failed. Writes that are not complete yet never will be. The process should log this, step
-    /// down, and exit after it has answered its callers.
+    /// A write or sync has failed. Pending writes will never complete. The process should log the error, step down,
+    /// respond to its callers, and exit.
     Failed(Arc<StorageError>),
 }
 
-/// Why a snapshot from another node is refused.
+/// Why a snapshot from another node was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotRefusal {
-    /// Its contents do not match its announcement.
+    /// The contents do not match the announced metadata.
     #[error("the received snapshot is corrupt: {0}")]
     Damaged(&'static str),
     /// The volume has too little space for the file and the rows that it contains.
@@ -123,13 +124,13 @@ pub enum SnapshotRefusal {
 }
 
 impl SnapshotRefusal {
-    /// Converts an error into a refusal. Returns `Err` if the cause is a fault of this node's disk.
+    /// Converts an error into a rejection. Returns `Err` if the cause is a failure of this node's disk.
     fn of(error: StorageError, chunk: &ChunkWrite) -> Result<SnapshotRefusal, StorageError> {
         match error {
             StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRefusal::Damaged(reason)),
             StorageError::NoRoom(no_room) => Ok(SnapshotRefusal::NoRoom(no_room)),
-            // Something else has filled the volume since the last measurement. The incomplete file can be given up
-            // without loss.
+            // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
+            // without data loss.
             error if error.is_full() => Ok(SnapshotRefusal::NoRoom(NoRoom::at_all(
                 chunk.meta.size_bytes - chunk.offset,
             ))),
@@ -143,12 +144,12 @@ pub struct LogWriter {
     pub(crate) state: WriterState,
 }
 
-/// True if the message acknowledges a piece of this snapshot.
+/// Returns whether the message acknowledges a chunk of this snapshot.
 fn answers_piece(message: &Message, meta: &SnapshotMeta) -> bool {
     matches!(&message.body, Body::SnapshotReply(reply) if reply.last == meta.last)
 }
 
-/// What the thread owns.
+/// State owned by the log writer thread.
 pub(crate) struct WriterState {
     pub(crate) wal: Wal,
     pub(crate) mark: MarkFile,
@@ -159,12 +160,12 @@ pub(crate) struct WriterState {
     pub(crate) base: LogBase,
     /// The last durable entry, or the base if the log is empty.
     pub(crate) last: LogBase,
-    /// The membership in force at the base, and every later one in the log.
+    /// The membership in effect at the base, and every later one in the log.
     pub(crate) memberships: Memberships,
     /// First index of the log, shared with the readers.
     pub(crate) first: Arc<AtomicU64>,
     pub(crate) snapshots: Snapshots,
-    /// Tables of the state. They must be durable up to a point before the log is cut there.
+    /// The state tables. They must be durable up to an index before the log is compacted to it.
     pub(crate) tables: Tables,
     pub(crate) space: SpaceWatch,
     pub(crate) room: Arc<Room>,
@@ -184,8 +185,8 @@ impl LogWriter {
         self,
         on_completion: impl FnMut(Completion) + Send + 'static,
     ) -> std::io::Result<WriterHandle> {
-        // This channel needs no limit. The core hands out at most `uncommitted_bytes_max` before it learns that a
-        // write is durable. A sender that had to wait here would delay heartbeats.
+        // This channel can be unbounded, because the core submits at most `uncommitted_bytes_max` before it learns that
+        // a write is durable. A sender that blocked here would delay heartbeats.
         let (submit, queue) = mpsc::channel();
         let metrics = self.state.metrics.clone();
         let is_closing = Arc::new(AtomicBool::new(false));
@@ -207,19 +208,19 @@ impl LogWriter {
     }
 }
 
-/// Passes writes to the log writer. Dropping the handle, or calling [`WriterHandle::close`], waits until the thread
-/// has written what is queued, raised the mark to the exact end of the log, and ended.
+/// Submits writes to the log writer. Dropping the handle, or calling [`WriterHandle::close`], waits until the thread
+/// has completed the queued writes, raised the mark to the exact end of the log, and exited.
 pub struct WriterHandle {
     submit: Option<Sender<Persist>>,
-    /// Ends a wait for disk space.
+    /// Set on shutdown to interrupt a wait for disk space.
     is_closing: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     metrics: Arc<WriterMetrics>,
 }
 
 impl WriterHandle {
-    /// Queues a write without blocking. The queue is limited by what the core allows to be uncommitted and in flight.
-    /// After a failure the write is dropped without a report.
+    /// Queues a write without blocking. The queue is bounded by the core's limits on uncommitted and in-flight data.
+    /// After a failure, the write is silently dropped.
     pub fn submit(&self, persist: Persist) {
         if let Some(submit) = &self.submit {
             // The send fails only after the thread has reported `Failed`.
@@ -232,7 +233,7 @@ impl WriterHandle {
         self.metrics.clone()
     }
 
-    /// Writes what is queued, raises the mark and ends the thread.
+    /// Completes the queued writes, raises the mark and stops the thread.
     pub fn close(mut self) {
         self.finish();
     }
@@ -255,8 +256,8 @@ impl Drop for WriterHandle {
 
 type OnCompletion = Box<dyn FnMut(Completion) + Send>;
 
-/// The thread's main function. A panic (a failed assertion) is reported like a failed write. Without a report the
-/// node would wait for this thread for ever.
+/// The thread's main function. A panic (a failed assertion) is reported like a failed write. Otherwise the node would
+/// wait for this thread forever.
 fn run(
     state: WriterState,
     queue: &Receiver<Persist>,
@@ -275,7 +276,7 @@ fn run(
     if let Err(error) = result {
         metrics.failed.store(1, Ordering::Relaxed);
         complete(Completion::Failed(Arc::new(error)));
-        // Go on emptying the queue until the handle is dropped, so that it cannot fill the memory.
+        // Keep draining the queue until the handle is dropped, so that it cannot exhaust the memory.
         for refused in queue {
             drop(refused);
         }
@@ -291,13 +292,13 @@ struct Writer<'a> {
     cleaner: Cleaner,
     /// Bytes written since the mark was last raised.
     unmarked_bytes: u64,
-    /// When the mark last stood at the end of the log.
+    /// When the mark was last at the end of the log.
     marked_at: Instant,
     /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
     commit: Index,
-    /// When the last turn began.
+    /// When the last iteration started.
     busy_at: Instant,
-    /// Whether the tables were told of the present pause.
+    /// Whether the tables were notified of the current idle period.
     is_resting: bool,
     /// When the free disk space was last measured.
     measured_at: Instant,
@@ -361,8 +362,8 @@ impl<'a> Writer<'a> {
     fn turn(&mut self, first: Persist, queue: &Receiver<Persist>) -> Result<(), StorageError> {
         (self.busy_at, self.is_resting) = (Instant::now(), false);
         if self.is_marked() {
-            // The time until the mark is raised counts from the first write after it, not from the beginning of the
-            // pause before.
+            // Measure the mark's lag from the first write after it was raised, not from the start of the preceding idle
+            // period.
             self.marked_at = Instant::now();
         }
         if self.measured_at.elapsed() >= MEASURE_EVERY {
@@ -426,7 +427,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Steps 2 to 4 of a turn.
+    /// Steps 2 to 4 of an iteration.
     fn write(&mut self, fold: Fold) -> Result<(), StorageError> {
         if let Some(lower) = self.lower_mark(&fold)? {
             self.write_mark(lower)?;
@@ -503,7 +504,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// The mark to be written before this batch, if the batch removes entries at or below the present mark.
+    /// The mark to be written before this batch, if the batch removes entries at or below the current mark.
     fn lower_mark(&self, fold: &Fold) -> Result<Option<Mark>, StorageError> {
         let mark = *self.state.mark.mark();
         if let Some(snapshot) = fold.reset_to {
@@ -525,7 +526,7 @@ impl<'a> Writer<'a> {
         Ok(Some(Mark { synced, ..mark }))
     }
 
-    /// The mark for the present end of the log.
+    /// The mark for the current end of the log.
     fn mark_at_end(&self) -> Mark {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
         Mark {
@@ -563,7 +564,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Regular checks: free disk space, whether the data folder still exists, and whether another thread has failed.
+    /// Periodic checks: free disk space, whether the data directory still exists, and whether another thread has
+    /// failed.
     fn watch(&mut self) -> Result<(), StorageError> {
         self.say_space();
         if !self.state.lock.is_in_place() {

@@ -1,8 +1,8 @@
-//! Crashes at every point where something becomes durable, power cuts inside every batch, failed I/O.
+//! Tests crashes at every point where data becomes durable, power cuts within every batch, and I/O errors.
 //!
-//! A hook copies the folder at each point: that is what a crash of the process leaves. For a power cut
-//! the bytes of the batch that was under way are cut, zeroed by sectors or kept out of order. Whatever
-//! the image: it opens, without suspicion, with everything that was acknowledged.
+//! A hook copies the data directory at each failpoint, which yields the image that a process crash would leave. For a
+//! power cut, the bytes of the batch in progress are truncated, zeroed by sector, or persisted out of order. Every
+//! image must open without suspicion and contain everything that was acknowledged.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,14 +17,14 @@ use crate::support::{
     write_sparse,
 };
 
-/// What has been acknowledged, and what is under way.
+/// The acknowledged state, and the operations in progress.
 #[derive(Clone, Default)]
 struct Promise {
     /// Payload of each acknowledged entry.
     entries: BTreeMap<u64, Vec<u8>>,
     /// Acknowledged term and vote.
     vote: (u64, Option<u64>),
-    /// A truncation under way may already have taken these, and everything after.
+    /// A truncation in progress may already have removed this index and all later ones.
     truncating_from: Option<u64>,
 }
 
@@ -34,7 +34,7 @@ struct Image {
     promise: Promise,
 }
 
-/// Copies the folder at each point.
+/// Copies the data directory at each failpoint.
 struct Camera {
     source: PathBuf,
     album: PathBuf,
@@ -74,8 +74,8 @@ impl Camera {
     }
 }
 
-/// Opens an image twice (the first open repairs, the second must find nothing left to repair) and
-/// compares with what was promised when it was taken.
+/// Opens an image twice (the first open repairs it, the second must find nothing to repair), and compares it with the
+/// state that was acknowledged when it was taken.
 fn check(image: &Image, name: &str) {
     for round in ["first", "second"] {
         let name = format!("{name}, {round} open");
@@ -109,7 +109,7 @@ fn check(image: &Image, name: &str) {
         let rows = node.tables.scan(Table(1), b"").map(|row| row.expect("a row").0);
         let expected = (1..=node.recovered.applied.0).map(|index| index.to_be_bytes().to_vec());
         assert!(rows.eq(expected), "{name}: rows beside their applied point");
-        // It goes on.
+        // The node must still accept writes.
         let mut node = node;
         let term = hard_state.term.0.max(node.recovered.last.term.0);
         node.append(term, &[b"after"])
@@ -118,7 +118,7 @@ fn check(image: &Image, name: &str) {
     }
 }
 
-/// A life with everything in it: appends, votes, a truncation, applying, a compaction, a snapshot.
+/// Runs a workload with every kind of operation: appends, votes, a truncation, applying, a compaction and a snapshot.
 fn live(node: &mut Node, camera: &Camera) {
     for round in 0..3u64 {
         let payload = format!("one {round}").into_bytes();
@@ -127,7 +127,7 @@ fn live(node: &mut Node, camera: &Camera) {
     }
     node.vote(2, 3).unwrap();
     camera.promise(|promise| promise.vote = (2, Some(3)));
-    // Lets the mark reach the end, so that the truncation goes below it (R44).
+    // Let the mark reach the end of the log, so that the truncation goes below it (R44).
     camera.promise(|promise| promise.truncating_from = Some(3));
     let truncate_from = Some(node.truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);
@@ -220,7 +220,7 @@ fn a_power_cut_inside_a_batch_leaves_what_was_acknowledged() {
     assert!(variants >= 30, "{variants} variants");
 }
 
-/// Every way in which the bytes between `before` and `after` may have reached the disk.
+/// Checks every way in which the bytes written between `before` and `after` may have reached the disk.
 fn torn_variants(before: &Image, after: &Image, scratch: &Path) -> usize {
     let journal = newest_journal(&after.dir.join("wal"));
     let old = content(&newest_journal(&before.dir.join("wal"))).len();
@@ -232,7 +232,7 @@ fn torn_variants(before: &Image, after: &Image, scratch: &Path) -> usize {
     }
     let sectors = old / 512..new.len().div_ceil(512);
     for sector in sectors {
-        // A sector of the new bytes is not there; what follows it is.
+        // One sector of the new bytes is missing, but the following ones were written.
         let mut bytes = new.clone();
         let range = (sector * 512).max(old)..((sector + 1) * 512).min(new.len());
         bytes[range].fill(0);
@@ -311,7 +311,7 @@ fn a_failed_write_is_final_and_nothing_is_answered_after_it() {
     for point in points {
         let dir = temp_dir();
         form(dir.path(), &[1]);
-        // Opening visits the mark's points itself: the fault is armed after it.
+        // Opening also passes the mark's failpoints, so the fault is armed only afterwards.
         let visits = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         let counter = visits.clone();
         let armed = Arc::new(std::sync::atomic::AtomicBool::new(false));
@@ -328,7 +328,7 @@ fn a_failed_write_is_final_and_nothing_is_answered_after_it() {
         armed.store(true, std::sync::atomic::Ordering::SeqCst);
         let error = node.vote(5, 1).unwrap_err();
         assert!(error.contains("injected"), "{point:?}: {error}");
-        // Later work is refused: no answer comes, not even after the handle is gone.
+        // Later writes are rejected: no completion arrives, even after the handle is dropped.
         node.submit(Persist::default());
         let completions = std::mem::replace(&mut node.completions, std::sync::mpsc::channel().1);
         assert_eq!(
@@ -401,7 +401,7 @@ fn entries_above_the_mark_are_written_again_before_anything_is_sent() {
     let mut node = Node::open_with(dir.path(), camera.faults());
     node.append(1, &[b"above the mark"]).unwrap();
     node.close();
-    // The image just after the commit: the entry lies above the mark.
+    // The image just after the commit, when the entry is above the mark.
     let images = camera.images.lock().unwrap();
     let image = images
         .iter()
@@ -419,8 +419,8 @@ fn entries_above_the_mark_are_written_again_before_anything_is_sent() {
     assert_eq!(rewritten, 1, "entry 2 is not in the journal a second time");
 }
 
-/// What a failed sync left in the page cache must not become a hole before what is synced later. That
-/// the bytes stay the same is what every other test of this file sees.
+/// Data that a failed sync left in the page cache must not become a hole before data that is synced later. The other
+/// tests in this file verify that the rewrite leaves the bytes unchanged.
 #[test]
 fn the_newest_journal_is_written_again_before_anything_is_appended() {
     let dir = temp_dir();
@@ -460,7 +460,7 @@ fn a_vote_is_in_log_and_mark_before_it_is_given() {
         panic!("no mark");
     };
     assert_eq!((mark.term, mark.vote), (Term(7), Some(NodeId(2))));
-    // The log alone still knows it when the mark is one behind, and the other way round.
+    // The log still has the vote when the mark is one write behind, and vice versa.
     for image in camera
         .images
         .lock()

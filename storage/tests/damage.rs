@@ -1,5 +1,6 @@
-//! Damage: flipped bits, zeroed sectors, missing files. The outcome is "nothing acknowledged is lost" or
-//! "refused / suspect", never silence; and the one documented limit is shown as what it is.
+//! Tests corruption: flipped bits, zeroed sectors, missing files. Either no acknowledged data is lost, or the node
+//! fails to start or becomes suspect. Data is never lost silently, except for the one documented limitation, which is
+//! also tested.
 
 use std::path::{Path, PathBuf};
 
@@ -12,11 +13,11 @@ use crate::support::{
     Node, content, copy_folder, form, newest_journal, open, options, temp_dir, write_sparse,
 };
 
-/// A node of three with three synced batches of four entries, as the damage table of fjall was measured;
-/// the last entries lie above the mark when `marked` is false.
+/// One of three members, with three synced batches of four entries, as used to measure fjall's behaviour under
+/// corruption. The last entries are above the mark if `marked` is false.
 struct Sample {
     dir: tempfile::TempDir,
-    /// Offsets at which the batches of this run begin, and the end.
+    /// Start offsets of the batches of this run, followed by the end offset.
     batches: Vec<usize>,
     journal: PathBuf,
 }
@@ -48,7 +49,7 @@ fn sample(ids: &[u64], marked: bool) -> Sample {
             journal,
         };
     }
-    // A crash right now: the mark is where the start left it.
+    // Simulate a crash now, while the mark is still where startup left it.
     copy_folder(dir.path(), copy.path());
     node.close();
     let journal = newest_journal(&copy.path().join("wal"))
@@ -62,16 +63,16 @@ fn sample(ids: &[u64], marked: bool) -> Sample {
     }
 }
 
-/// What an open of a damaged copy came to.
+/// Result of opening a corrupted copy.
 #[derive(Debug, PartialEq)]
 enum Outcome {
-    /// Everything is there.
+    /// All entries are present.
     Whole,
-    /// It starts, and counts for nothing.
+    /// The node starts, but does not count towards a quorum.
     Suspect,
-    /// It does not start, and says why.
+    /// The node fails to start, with this error message.
     Refused(String),
-    /// Entries are missing and nobody says so.
+    /// Entries were lost silently.
     Silent { last: u64 },
 }
 
@@ -115,7 +116,7 @@ fn outcome(dir: &Path) -> Outcome {
     Outcome::Whole
 }
 
-/// Every kind of damage to a journal of `wal/`, below the mark.
+/// Every kind of corruption of a journal in `wal/`, below the mark.
 #[test]
 fn every_row_of_the_damage_table_is_suspect() {
     let sample = sample(&[1, 2, 3], true);
@@ -178,8 +179,8 @@ fn every_row_of_the_damage_table_is_suspect() {
     }
 }
 
-/// The same, with the last batch acknowledged but above the mark: what lies before it is proven, damage
-/// in it looks like a write that was never acknowledged. This is the known limit.
+/// The last batch is acknowledged but above the mark. It proves that the earlier batches were synced, but corruption
+/// within it looks like a write that was never acknowledged. This is the known limitation.
 #[test]
 fn a_torn_tail_above_the_mark_is_cut_and_the_known_limit_is_the_last_batch() {
     let sample = sample(&[1, 2, 3], false);
@@ -211,9 +212,8 @@ fn a_torn_tail_above_the_mark_is_cut_and_the_known_limit_is_the_last_batch() {
     );
 }
 
-/// A sequence number that leaps ahead makes every later batch look out of order: they are intact all the
-/// same and prove that what lies before them was synced. Acknowledged, above the mark: must not pass for
-/// a torn write.
+/// A sequence number that jumps ahead makes every later batch look out of order. They are still intact, and prove that
+/// the preceding data was synced. So an acknowledged batch above the mark must not be mistaken for a torn write.
 #[test]
 fn a_flipped_sequence_number_above_the_mark_is_never_taken_for_a_torn_tail() {
     let sample = sample(&[1, 2, 3], false);
@@ -221,7 +221,7 @@ fn a_flipped_sequence_number_above_the_mark_is_never_taken_for_a_torn_tail() {
         for bit in 0..64 {
             let outcome = sample.outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
             let is_last = *batch == sample.batches[2];
-            // In the last batch it keeps the order or is the known limit.
+            // In the last batch, the flip either preserves the order or falls under the known limitation.
             let limit = is_last && outcome == Outcome::Silent { last: 9 };
             assert!(
                 matches!(outcome, Outcome::Whole | Outcome::Suspect) || limit,
@@ -231,7 +231,7 @@ fn a_flipped_sequence_number_above_the_mark_is_never_taken_for_a_torn_tail() {
     }
 }
 
-/// The same in the only batch of a new journal: an intact batch is no torn write.
+/// A wrong sequence number in the only batch of a new journal: an intact batch is not a torn write.
 #[test]
 fn an_intact_batch_out_of_order_after_a_rotation_is_damage() {
     let sample = sample(&[1, 2, 3], true);
@@ -247,7 +247,8 @@ fn an_intact_batch_out_of_order_after_a_rotation_is_damage() {
     assert!(scan_folder(dir.path(), Database::Wal).unwrap().is_damaged());
 }
 
-/// Each bit of the journal, on the scanner alone: a change is found, or it changes nothing that is read.
+/// Flips each bit of the journal and runs only the scanner. Each flip is either detected or does not affect the data
+/// read.
 #[test]
 fn every_flipped_bit_of_a_journal_is_found_by_the_scanner() {
     let sample = sample(&[1, 2, 3], true);
@@ -281,7 +282,7 @@ fn every_flipped_bit_of_a_journal_is_found_by_the_scanner() {
         assert!(order.0 < order.1);
         passed.push(bit);
     }
-    // They lie in the sequence numbers of the batches: at most 62 of the 64 bits of each.
+    // Undetected flips are in the sequence numbers of the batches: at most 62 of the 64 bits of each.
     assert!(
         passed.len() as u64 <= whole.batches * 64,
         "{} bits passed",
@@ -289,7 +290,7 @@ fn every_flipped_bit_of_a_journal_is_found_by_the_scanner() {
     );
 }
 
-/// A sample of the same flips through a whole open: entries are never lost or changed in silence.
+/// Opens the data directory after a sample of the same bit flips. Entries are never lost or changed silently.
 #[test]
 fn flipped_bits_below_the_mark_never_pass_in_silence() {
     let sample = sample(&[1, 2, 3], true);
@@ -322,7 +323,7 @@ fn suspicion_survives_restarts_until_a_leader_lifts_it() {
     let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
     assert_eq!(since, Some(Boot(2)));
-    // Refilled by a leader, restarted twice: still suspect, with the same number.
+    // After a refill by a leader and two restarts, the node is still suspect, with the same suspicion number.
     let mut node = Node::open(dir.path());
     node.append(1, &[b"refilled", b"refilled", b"refilled", b"refilled"])
         .unwrap();
@@ -339,7 +340,7 @@ fn suspicion_survives_restarts_until_a_leader_lifts_it() {
     assert_eq!(node.recovered.suspicion, None);
 }
 
-/// What the storage cannot find the core may: it then makes this boot suspect.
+/// The core can detect a loss that the storage cannot. It then marks this boot as suspect.
 #[test]
 fn a_suspicion_of_the_core_is_as_good_as_one_of_the_storage() {
     let sample = sample(&[1, 2, 3], true);
@@ -362,8 +363,8 @@ fn a_suspicion_of_the_core_is_as_good_as_one_of_the_storage() {
     assert_eq!(open(sample.dir.path()).unwrap().recovered.suspicion, None);
 }
 
-/// What a suspect has lost again it must be refilled with again: the suspicion gets a new name, so that a
-/// leader that was about to lift the old one starts anew.
+/// A suspect node that loses more data must be refilled again. The suspicion gets a new number, so that a leader that
+/// was about to clear the old one starts over.
 #[test]
 fn a_suspect_that_loses_more_is_suspect_anew() {
     let sample = sample(&[1, 2, 3], true);
@@ -379,7 +380,7 @@ fn a_suspect_that_loses_more_is_suspect_anew() {
     assert_eq!(opened.recovered.suspicion, Some(Boot(3)), "{:?}", opened.findings);
     assert_eq!(opened.identity.boot, Boot(3));
     drop(opened);
-    // Nothing more is lost: the name stays.
+    // Without additional loss, the suspicion number stays the same.
     assert_eq!(open(dir.path()).unwrap().recovered.suspicion, Some(Boot(3)));
 }
 
@@ -529,7 +530,7 @@ fn force_single_remembers_the_cluster_that_was_left() {
 
 #[test]
 fn an_old_copy_is_suspect_under_a_start_number_that_was_never_used() {
-    // A copy from before others joined is refilled by them, too: it is no lone node.
+    // A copy from before other members joined is also refilled by them, so it is not treated as a single node.
     for members in [&[1][..], &[1, 2, 3]] {
         let dir = temp_dir();
         form(dir.path(), members);
@@ -673,7 +674,7 @@ fn two_votes_in_one_term_are_refused() {
     node.vote(4, 2).unwrap();
     copy_folder(dir.path(), copy.path());
     node.close();
-    // The mark of another history of the same node.
+    // Use the mark from a different history of the same node.
     let slots = Slots::read(&copy.path().join("mark")).unwrap();
     let Slots::Read {
         mut mark, sequence, ..
@@ -729,7 +730,7 @@ fn a_log_cut_below_the_applied_point_starts_anew_there_and_stays_suspect() {
 
 #[test]
 fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
-    // wal/ gone: suspect, from the applied point.
+    // `wal/` is missing: the node is suspect, and the log starts at the applied position.
     let sample_a = sample(&[1, 2, 3], true);
     let node = Node::open(sample_a.dir.path());
     node.apply_to(8);
@@ -740,7 +741,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     assert!(opened.recovered.suspicion.is_some());
     assert_eq!(opened.recovered.last.index, Index(8));
     drop(opened);
-    // state/ gone, log whole from its beginning: applied again, clean.
+    // `state/` is missing, but the log is complete: the log is replayed, and the node is not suspect.
     let sample_b = sample(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_b.dir.path().join("state")).unwrap();
     let opened = open(sample_b.dir.path()).unwrap();
@@ -749,7 +750,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
         (None, Index(0))
     );
     drop(opened);
-    // A manifest of fjall gone: what it does with that is its business, ours is not to be silent.
+    // A fjall manifest is missing: however fjall handles that, the loss must not be silent.
     let sample_c = sample(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_c.dir.path().join("wal/keyspaces/0")).unwrap();
     assert_eq!(outcome(sample_c.dir.path()), Outcome::Suspect);
@@ -793,7 +794,7 @@ fn the_scanner_survives_any_bytes_and_a_search_has_an_end() {
         let Scan { valid_bytes, .. } = scan(&bytes);
         assert!(valid_bytes <= length as u64, "seed {seed} round {round}");
     }
-    // Starts nested in starts: the worst case for a search at every offset.
+    // Nested start markers: the worst case for a search at every offset.
     let mut bytes = Vec::new();
     while bytes.len() < 1 << 20 {
         bytes.push(1);

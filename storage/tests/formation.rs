@@ -1,4 +1,4 @@
-//! Folders that are not ours, not ready, or from the future.
+//! Tests the initialization of data directories, and directories that are foreign, incomplete or from a newer version.
 
 use raft::{NodeId, Persist};
 use storage::{Folder, OpenError, Stage};
@@ -28,7 +28,7 @@ fn a_founder_and_a_joiner_form_their_folders() {
     assert_eq!(opened.recovered.configurations, vec![]);
     assert_eq!(opened.recovered.last.index.0, 0);
     drop(opened);
-    // What a joiner receives it keeps.
+    // A joining node persists the entries that it receives.
     let mut node = Node::open(dir.path());
     let entry = node.next_entry(1, raft::EntryKind::Configuration, &members(&[1, 2]).encode());
     node.persist(Persist {
@@ -87,7 +87,7 @@ fn the_lock_outlives_all_but_the_last_handle() {
     assert!(Folder::open(dir.path()).is_ok());
 }
 
-/// A process that is being started has copies of all open files of its parent, also of the lock.
+/// A newly spawned child process has copies of all open files of its parent, including the lock file.
 #[test]
 fn a_lock_that_is_just_being_released_is_waited_for() {
     let dir = temp_dir();
@@ -143,7 +143,7 @@ fn a_folder_with_files_of_others_is_left_untouched() {
     );
     std::fs::remove_dir(dir.path().join("derby-data")).unwrap();
     form(dir.path(), &[1]);
-    // What comes later is the operator's business.
+    // Files that are added after initialization are ignored.
     std::fs::write(dir.path().join("notes"), b"").unwrap();
     assert!(Folder::open(dir.path()).is_ok());
 }
@@ -225,7 +225,7 @@ fn data_without_mark_and_format_is_refused_and_untouched() {
     assert!(folder.begin(NODE, INCARNATION, None).is_err());
     assert!(!dir.path().join("aside").exists());
     drop(folder);
-    // Its operator may say that it is not needed: it is moved, and the folder is free.
+    // The operator can accept the loss: the data is quarantined, and the directory is usable again.
     let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert!(!report.findings.is_empty());
     assert_eq!(Folder::open(dir.path()).unwrap().stage().unwrap(), Stage::Empty);

@@ -1,5 +1,5 @@
-//! Rows on their way from a commit into table files: whoever looks sees all of them, at any moment, and what a
-//! crash leaves is whole.
+//! Tests the path of rows from a commit into table files: readers see all rows at all times, and the state after a
+//! crash is consistent.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::support::{Node, copy_folder, form, noise, open, temp_dir};
 
 type Model = BTreeMap<(Table, Vec<u8>), Bytes>;
 
-/// A folder whose log holds this many entries; the points they are, by index.
+/// Creates a data directory whose log has this many entries. Returns their positions, by index.
 fn with_log(dir: &Path, entries: u64) -> Vec<LogBase> {
     form(dir, &[1]);
     let mut node = Node::open(dir);
@@ -44,7 +44,7 @@ fn all(tables: &TablesView) -> Model {
     (1..4).flat_map(|table| of_table(Table(table))).collect()
 }
 
-/// A random commit, in the model too.
+/// Applies a random commit to both the tables and the model.
 fn commit(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogBase) {
     let mut batch = tables.batch();
     for _ in 0..random.random_range(1..20) {
@@ -62,8 +62,8 @@ fn commit(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogBas
     batch.commit(point).unwrap();
 }
 
-/// Some 60 MiB of rows, overwritten and removed, through several stores and merges, compared with a map: gets,
-/// scans and views; then a restart, from whatever had been stored, and the same again from there.
+/// Writes, overwrites and deletes about 60 MiB of rows across several flushes and merges, and compares gets, scans and
+/// views with a reference map. Then restarts from the flushed state and repeats.
 #[test]
 fn gathered_and_stored_rows_are_one_table_to_whoever_looks() {
     let dir = temp_dir();
@@ -118,7 +118,7 @@ fn gathered_and_stored_rows_are_one_table_to_whoever_looks() {
     }
 }
 
-/// Crashes while rows are stored leave them with the point they belong to.
+/// After a crash during a flush, the rows match their applied position.
 #[test]
 fn rows_and_their_point_reach_the_disk_together() {
     let (dir, album) = (temp_dir(), temp_dir());
@@ -178,7 +178,7 @@ fn a_failed_store_is_final_and_told_to_whoever_comes() {
     node.close();
 }
 
-/// Commits `count` MiB while a store is held back, until `reached` commits were made and `look` has returned.
+/// Commits `count` MiB while a flush is blocked, until `reached` commits have completed and `look` has returned.
 fn commits_beside_a_held_store(
     volume: Volume,
     count: u64,
@@ -229,7 +229,8 @@ fn commits_beside_a_held_store(
     node.close();
 }
 
-/// On a small volume 8 MiB are being stored and 8 more are gathered: who commits more waits, and goes on after it.
+/// On a small volume, 8 MiB are being flushed and 8 MiB more are buffered. Additional commits block, and continue after
+/// the flush.
 #[test]
 fn who_commits_faster_than_rows_are_stored_waits() {
     let small = Volume {
@@ -245,7 +246,7 @@ fn who_commits_faster_than_rows_are_stored_waits() {
     });
 }
 
-/// With enough space, commits go on beside a store that takes long, though more slowly.
+/// With enough space, commits continue during a slow flush, though more slowly.
 #[test]
 fn a_slow_store_does_not_stop_commits() {
     let large = Volume {
@@ -258,7 +259,7 @@ fn a_slow_store_does_not_stop_commits() {
     });
 }
 
-/// What an earlier version left in fjall's journal is older than what is stored now, restart after restart.
+/// Rows that an earlier version left in fjall's journal never override newer rows, across any number of restarts.
 #[test]
 fn rows_of_the_journal_stay_below_newer_ones() {
     let dir = temp_dir();
@@ -292,8 +293,8 @@ fn rows_of_the_journal_stay_below_newer_ones() {
     assert_eq!(value(dir.path()), ("fourth".into(), Index(4)));
 }
 
-/// Many small runs lie above a larger level until they are merged with it. Meanwhile they replace and remove its rows, and
-/// those of each other.
+/// Many small runs sit above a larger level until they are merged with it. Meanwhile they overwrite and delete its
+/// rows, and each other's.
 #[test]
 fn rows_stay_the_same_through_merges() {
     let dir = temp_dir();
@@ -324,7 +325,7 @@ fn rows_stay_the_same_through_merges() {
     node.close();
 }
 
-/// A scan holds a block of each run, and a block is as large as its largest row.
+/// A scan keeps one block of each run in memory, and a block is as large as its largest row.
 #[test]
 fn runs_with_large_rows_are_merged_before_the_next_start() {
     const ROW_BYTES: usize = 10_000_000;

@@ -1,8 +1,8 @@
-//! The bytes of every format, and a folder of the first version that must open for ever.
+//! Golden tests of the bytes of every format, and a data directory of the first version that all later versions must
+//! open.
 //!
-//! `REWRITE_FIXTURES=1 cargo test -p storage golden` writes the fixture of the *current* version anew.
-//! Do that only for a version that nobody has run yet; for a released one a failing test here means that
-//! old folders no longer open.
+//! `REWRITE_FIXTURES=1 cargo test -p storage golden` regenerates the fixture of the *current* version. Do that only for
+//! an unreleased version; for a released one, a failing test here means that old data directories no longer open.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -122,13 +122,13 @@ fn a_mark_slot_has_these_bytes() {
     assert_eq!(decode_slot(&slot), Ok((1, mark)));
 }
 
-/// What the fixture holds, written by this version.
+/// Writes the contents of the fixture with the current version.
 fn write_folder(dir: &Path) {
     form(dir, &[1]);
     let mut node = Node::open(dir);
     node.append(1, &[b"two", b"three", b"four"]).unwrap();
     node.vote(2, 1).unwrap();
-    // Folders of the first versions have the state's rows in fjall's journal, too.
+    // Data directories of the first versions also have state rows in fjall's journal.
     node.apply_journaled_to(4);
     node.snapshots.make(&node.tables.view(), &members(&[1])).unwrap();
     node.tables.sync().unwrap();
@@ -225,8 +225,8 @@ fn folders_of_every_version_open() {
     check_folder(dir.path(), "v1");
 }
 
-/// A folder as one file: per entry a line `path length content`, then that many bytes. A journal is
-/// 64 MiB of mostly nothing: only its content is kept, and its length.
+/// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A
+/// journal is 64 MiB of mostly zeros, so only its content and its length are kept.
 fn pack(dir: &Path) -> Vec<u8> {
     let mut archive = Vec::new();
     let mut folders = vec![dir.to_owned()];
@@ -276,7 +276,7 @@ fn unpack(mut archive: &[u8], dir: &Path) {
     }
 }
 
-/// fjall's journal format is read by our scanner: when fjall changes it, this test is the first to know.
+/// The scanner parses fjall's journal format. This test fails when fjall changes that format.
 #[test]
 fn the_scanner_understands_the_journals_that_fjall_writes() {
     let dir = temp_dir();

@@ -1,4 +1,4 @@
-//! The promises of the storage, one file per kind of promise.
+//! Tests of the storage guarantees, one file per kind of guarantee.
 
 mod crash;
 mod damage;

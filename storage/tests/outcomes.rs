@@ -1,5 +1,5 @@
-//! Damage that one sees only after a long life, end to end: older journals, applied points. What an
-//! open makes of it is the table in docs/storage-format.md.
+//! End-to-end tests of corruption that only occurs on long-running nodes: older journals and applied positions. The
+//! expected outcomes are in the table in docs/storage-format.md.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use storage::{Finding, Table};
 
 use crate::support::{Node, form, newest_journal, open, read_sparse, temp_dir};
 
-/// A member with entries 2 to 6 in batches of their own, applied one by one, closed in order.
+/// A member with entries 2 to 6 in separate batches, applied one by one and closed cleanly.
 fn member() -> tempfile::TempDir {
     let dir = temp_dir();
     form(dir.path(), &[1, 2, 3]);
@@ -22,13 +22,13 @@ fn member() -> tempfile::TempDir {
     dir
 }
 
-/// Turns the only journal of a database into two, as a rotation leaves them. Gives the older one.
+/// Splits the only journal of a database into two, as a rotation would. Returns the path of the older one.
 fn rotate(database: &Path) -> std::path::PathBuf {
     let only = newest_journal(database);
     let (bytes, _) = read_sparse(&only).unwrap();
     let scan = storage::journal::scan(&bytes);
     let end = usize::try_from(scan.valid_bytes).unwrap();
-    // The last batch goes into a journal of its own.
+    // The last batch goes into a separate journal.
     let last = (1..end)
         .rev()
         .find(|at| {
@@ -78,7 +78,7 @@ fn a_bad_older_journal_of_the_log_is_suspect_and_its_hole_is_not_bridged() {
             .iter()
             .any(|finding| matches!(finding, Finding::Damage { .. }))
     );
-    // The rows were synced up to 6, so the log starts anew there; nothing behind the hole is used.
+    // The rows were synced up to 6, so the log is reset to that index. No entry after the hole is used.
     assert_eq!(node.recovered.base.id.index, Index(6));
     assert_eq!(node.recovered.last.index, Index(6));
     node.append(1, &[b"from the leader"]).unwrap();
@@ -151,11 +151,12 @@ fn a_damaged_applied_point_moves_the_rows_aside_and_the_log_brings_them_back() {
     assert_eq!(rows(&node), 6);
 }
 
-/// A row that a table file holds is newer than its older version in the journal, by its sequence number. One
-/// that rots upwards must not turn that round: the applied point would be an old one above newer rows.
+/// Sequence numbers determine that a row in a table file is newer than its version in the journal. A sequence number
+/// that corruption has increased must not reverse that order, or an old applied position would shadow newer rows.
 #[test]
 fn a_rotten_sequence_number_brings_back_no_older_applied_point() {
-    // The first batch, and one in the middle; both raised as far as the order between journals allows.
+    // Corrupt the first batch and one in the middle, raising each sequence number as far as the order between journals
+    // allows.
     for batch in [0, 2] {
         let dir = member();
         let journal = newest_journal(&dir.path().join("state"));
@@ -179,7 +180,7 @@ fn a_rotten_sequence_number_brings_back_no_older_applied_point() {
     }
 }
 
-/// fjall believes its lists of tables, and some that have rotted end the process where nobody can catch it.
+/// fjall trusts its manifests, and some corrupt ones abort the process in a way that cannot be caught.
 #[test]
 fn a_rotten_manifest_is_found_before_fjall_reads_it() {
     let dir = member();
@@ -210,7 +211,7 @@ fn a_rotten_manifest_is_found_before_fjall_reads_it() {
     }
 }
 
-/// Where the batches of a journal begin.
+/// Start offsets of the batches in a journal.
 fn starts(bytes: &[u8]) -> Vec<usize> {
     let whole = storage::journal::scan(bytes).batches;
     let is_boundary = |at: &usize| {

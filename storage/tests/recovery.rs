@@ -1,4 +1,4 @@
-//! A healthy life: form, write, close, open.
+//! Tests the normal lifecycle: initialize, write, close, reopen.
 
 use std::time::Duration;
 
@@ -215,7 +215,7 @@ fn space_is_said_at_the_start_and_at_every_change() {
     assert_eq!(space(&node), Space::Low);
     for (bytes, expected) in [(100, Space::Critical), (900, Space::Low), (2_000, Space::Ample)] {
         free.store(bytes, Ordering::SeqCst);
-        // Looked at before each append; what passes is the core's decision.
+        // The free space is measured before each append. The core decides which entries to accept.
         let entries = node.next_entries(1, &[b"x"]);
         node.submit(Persist {
             entries,
@@ -254,7 +254,7 @@ fn a_batch_of_rows_is_one_and_the_last_operation_wins() {
     assert_eq!(view.applied(), LogBase::default());
 }
 
-/// 300 MiB of entries through a log that keeps 16 MiB of them: the disk stays bounded.
+/// Writes 300 MiB of entries to a log that retains 16 MiB. The disk usage must stay bounded.
 #[test]
 fn a_compacted_log_gives_its_disk_back() {
     let dir = temp_dir();
@@ -281,7 +281,8 @@ fn a_compacted_log_gives_its_disk_back() {
     }
     node.close();
     let bytes = crate::support::allocated(&dir.path().join("wal"));
-    // Live 16 MiB; two journals of 64 MiB, memtables being flushed, tables waiting to be dropped.
+    // Allows for 16 MiB of live entries, two journals of 64 MiB, memtables being flushed, and tables waiting to be
+    // dropped.
     assert!(bytes < 240 << 20, "{} MiB", bytes >> 20);
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, None);

@@ -1,4 +1,4 @@
-//! Snapshots: made, sent in pieces, installed; with a crash at every step of it.
+//! Tests creating, transferring and installing snapshots, with a crash at every step.
 
 use std::io::Cursor;
 use std::path::Path;
@@ -58,8 +58,8 @@ fn rows(node: &Node) -> Vec<Bytes> {
         .collect()
 }
 
-/// A follower with another history: some applied entries, more that are not (up to `last`), rows the
-/// snapshot lacks.
+/// A follower with a different history: some applied entries, more unapplied ones (up to `last`), and rows that are not
+/// in the snapshot.
 fn follower(dir: &Path, last: u64) {
     form(dir, &[1, 2]);
     let mut node = Node::open(dir);
@@ -111,7 +111,7 @@ fn a_snapshot_travels_in_pieces_and_replaces_log_and_rows() {
     follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
     let mut pieces = pieces(&source, &meta, 100);
-    // Pieces that come twice change nothing.
+    // Duplicate chunks have no effect.
     pieces.insert(2, pieces[1].clone());
     receive(&mut node, &pieces).unwrap();
     assert_eq!(node.snapshots.latest().as_ref(), Some(&meta));
@@ -138,7 +138,8 @@ fn a_crash_at_every_step_of_an_install_is_finished_or_begun_anew() {
     install_with_crashes(5);
 }
 
-/// The first versions replaced rows in many steps. A folder that they left half-way is finished from the file.
+/// The first versions replaced rows in many steps. An installation that they left unfinished is completed from the
+/// snapshot file.
 #[test]
 fn an_install_that_an_earlier_version_began_is_finished() {
     let (_dir, source, meta) = source();
@@ -159,7 +160,7 @@ fn an_install_that_an_earlier_version_began_is_finished() {
     }
 }
 
-/// The mark lies beyond the snapshot: it must be lowered to it first.
+/// The mark is beyond the snapshot, so it must be lowered to the snapshot first.
 #[test]
 fn an_install_that_discards_entries_up_to_the_mark_makes_nobody_suspect() {
     install_with_crashes(ROWS + 10);
@@ -236,7 +237,7 @@ fn without_its_snapshot_a_state_behind_the_log_is_suspect() {
     })
     .unwrap();
     node.close();
-    // The state is lost; the snapshot meets the log: rebuilt, and clean.
+    // The state is lost, but the log continues from the snapshot: the state is rebuilt, and the node is not suspect.
     std::fs::remove_dir_all(dir.path().join("state")).unwrap();
     let opened = open(dir.path()).unwrap();
     assert_eq!(
@@ -244,7 +245,7 @@ fn without_its_snapshot_a_state_behind_the_log_is_suspect() {
         (None, Index(ROWS))
     );
     drop(opened);
-    // Without the snapshot too, nothing is left to go on from.
+    // If the snapshot is lost too, the state cannot be rebuilt.
     std::fs::remove_dir_all(dir.path().join("state")).unwrap();
     std::fs::remove_dir_all(dir.path().join("snapshots")).unwrap();
     let opened = open(dir.path()).unwrap();
@@ -302,7 +303,7 @@ fn what_rotted_here_never_travels_and_a_torn_piece_is_no_snapshot() {
         Err(StorageError::SnapshotDamaged { .. })
     ));
     assert_eq!(node.snapshots.read_chunk(&meta, 0, 100).unwrap(), None);
-    // A new one is made in its place.
+    // A new snapshot replaces the corrupt one.
     let again = node
         .snapshots
         .make(&node.tables.view(), &members(&[1, 2]))
@@ -318,8 +319,8 @@ fn what_rotted_here_never_travels_and_a_torn_piece_is_no_snapshot() {
     assert_eq!(opened.findings.len(), 1, "{:?}", opened.findings);
 }
 
-/// What another node sends wrong is no fault of this disk: it is told, gets no name, nobody hears that it is
-/// here, and the same snapshot sent again is taken.
+/// Corrupt data from another node is not a failure of the local disk. The snapshot is reported as rejected, and is
+/// neither finalized nor acknowledged. The same snapshot is accepted when it is resent.
 #[test]
 fn a_snapshot_that_arrives_damaged_is_refused_and_taken_when_it_comes_again() {
     let (_dir, source, meta) = source();

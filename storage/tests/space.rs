@@ -1,4 +1,5 @@
-//! A volume that fills up: what is large asks first, what is unfinished goes, and removed rows give room back.
+//! Tests a volume that fills up: large writes check the free space first, unfinished files are deleted, and deleted
+//! rows free their space.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -14,10 +15,11 @@ use crate::support::{Node, allocated, form, members, noise, temp_dir, wait_until
 
 const MIB: u64 = 1 << 20;
 
-/// Bytes of a row.
+/// Size of a row in bytes.
 const ROW_BYTES: usize = 100_000;
 
-/// A volume of this size that holds the folder and nothing else. What goes beyond it panics at the next look.
+/// Simulates a volume of this size that contains only the data directory. The next space check panics if the size is
+/// exceeded.
 fn volume(folder: &Path, total_bytes: u64) -> Options {
     let folder: PathBuf = folder.to_owned();
     Options {
@@ -41,7 +43,7 @@ fn start(folder: &Path, total_bytes: u64) -> Node {
     Node::start(Folder::open(folder).unwrap().start(options).unwrap())
 }
 
-/// Applies a change of a row, as a command of the log.
+/// Applies a change to a row as a command in the log.
 fn apply(node: &mut Node, number: u64, value: Option<Bytes>) {
     node.append(1, &[b"x"]).unwrap();
     let mut batch = node.tables.batch();
@@ -52,7 +54,7 @@ fn apply(node: &mut Node, number: u64, value: Option<Bytes>) {
     batch.commit(node.last).unwrap();
 }
 
-/// Waits for the next level, while the writer has nothing to do.
+/// Waits for the next report of the space level while the writer is idle.
 fn next_space(node: &Node) -> Space {
     node.completed(|completion| match completion {
         Completion::Space(space) => Some(space),
@@ -68,7 +70,7 @@ fn unfinished(folder: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Votes are written whatever the volume says, or no leader could be elected.
+/// Votes must be written regardless of the free space, or no leader could be elected.
 fn votes(node: &mut Node) {
     for term in 2..200 {
         let hard_state = HardState {
@@ -84,8 +86,8 @@ fn votes(node: &mut Node) {
     }
 }
 
-/// Filled with rows until it is low, emptied, and filled again: each time writes are taken again, and the volume is
-/// never full.
+/// Repeatedly fills the volume with rows until space is low, and deletes them. Each time, writes are accepted again,
+/// and the volume never becomes full.
 fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
     form(folder, &[1]);
     for _ in 0..rounds {
@@ -106,7 +108,7 @@ fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
     }
 }
 
-/// An idle node looks at the volume every two seconds and says what has changed.
+/// An idle node checks the volume every two seconds and reports changes.
 fn wait_for_room(node: &Node) {
     while !node.is_ample() {
         next_space(node);
@@ -193,7 +195,7 @@ fn a_snapshot_that_does_not_fit_is_neither_made_nor_received() {
         .unwrap();
     source.close();
     let used = allocated(dir.path());
-    // The newest snapshot stands at another point than the tables, and is not enough to be given up for.
+    // The newest snapshot is at a different position than the tables, and deleting it would not free enough space.
     let mut node = start(dir.path(), used + 20 * MIB);
     apply(&mut node, 0, None);
     std::fs::write(dir.path().join("filler"), vec![1; 19 << 20]).unwrap();
@@ -228,7 +230,8 @@ fn a_snapshot_that_does_not_fit_is_neither_made_nor_received() {
     votes(&mut node);
 }
 
-/// The folder is removed, and made again, while it is in use: nothing may be acknowledged into nowhere for long.
+/// The data directory is removed and recreated while it is in use. The node must soon stop acknowledging writes that
+/// would be lost.
 #[test]
 fn a_folder_that_is_taken_away_is_noticed() {
     for replaced in [false, true] {
@@ -236,7 +239,7 @@ fn a_folder_that_is_taken_away_is_noticed() {
         let folder = dir.path().join("node");
         form(&folder, &[1]);
         let node = Node::open(&folder);
-        // The node writes on, so it may take some tries.
+        // The node keeps writing, so this may take several attempts.
         while std::fs::remove_dir_all(&folder)
             .is_err_and(|error| error.kind() == ErrorKind::DirectoryNotEmpty)
         {}
@@ -251,7 +254,7 @@ fn a_folder_that_is_taken_away_is_noticed() {
     }
 }
 
-/// Rows on a volume that is then filled by others, and the free bytes that this volume reports.
+/// Stores rows on a volume that other programs then fill. Returns the node and the free bytes that the volume reports.
 fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
     form(folder, &[1]);
     let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
@@ -278,7 +281,8 @@ fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU
     (node, free_bytes)
 }
 
-/// Stores each deletion as a run until that is refused, and returns their number. fjall's manifest has one byte for it.
+/// Stores each deletion as a run until that is rejected, and returns the number of runs. fjall's manifest stores that
+/// number in one byte.
 fn delete_until_refused(node: &mut Node) -> u64 {
     for row in 0..255 {
         apply(node, row, None);
@@ -327,7 +331,7 @@ fn slow_deletions_are_stored_when_they_make_a_merge_fit() {
     let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated(&state);
-    // A check of the volume begins by reporting the free bytes, so the second report follows a whole check.
+    // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.
     let mut delete_slowly = |row| {
         apply(&mut node, row, None);
         for _ in 0..2 {

@@ -1,4 +1,5 @@
-//! A start destroys nothing, damaged tables are found, and an operator has a way on from each state.
+//! Tests that startup destroys no data, that corrupt tables are detected, and that an operator can recover from every
+//! state.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,10 +16,11 @@ use crate::support::{
 const LONE: &[u64] = &[1];
 const THREE: &[u64] = &[1, 2, 3];
 
-/// Entries after the first; each becomes a row of table 1.
+/// Number of entries after the first. Each becomes a row of table 1.
 const ROWS: u64 = 400;
 
-/// A stopped node whose state has all entries in a table. With `is_cut`, its log cannot rebuild that state.
+/// A stopped node whose state has all entries in a table. With `is_cut`, the log is compacted and cannot rebuild that
+/// state.
 fn sample(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
     let dir = temp_dir();
     form(dir.path(), ids);
@@ -49,7 +51,7 @@ fn copy_of(sample: &Path) -> tempfile::TempDir {
     copy
 }
 
-/// All files and folders below `dir`.
+/// All files and directories below `dir`.
 fn walk(dir: &Path) -> Vec<PathBuf> {
     let paths = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let with_content =
@@ -130,7 +132,7 @@ fn a_lone_node_starts_again_once_its_missing_file_is_back() {
     );
 }
 
-/// A link to itself cannot be opened by any user, which a test cannot reach with rights.
+/// Uses a symlink to itself, which no user can open. File permissions cannot achieve that in a test.
 #[test]
 fn a_file_that_the_system_refuses_ends_the_start_and_changes_nothing() {
     let dir = sample(THREE, true);

@@ -34,13 +34,13 @@ use support::ports;
 use support::process::{Node, output, wait_for_port};
 use support::wait::until_blocking;
 
-/// A backup of an earlier version. It has two configs, a namespace and a persistent instance.
+/// A backup from an earlier version. It has two configs, a namespace and a persistent instance.
 const KEPT: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
 
-/// Starts a node with its own gRPC port and these further settings. Returns its HTTP port, too.
+/// Starts a node with its own gRPC port and the additional settings `more`. Also returns its HTTP port.
 fn with_grpc(folder: &Path, more: &str) -> (Node, u16) {
     let (http, grpc) = (ports::free(), ports::free());
     let settings = format!(
@@ -159,7 +159,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     }
     fs::remove_dir_all(folder.join("db")).expect("it is there");
 
-    // The remains of a restore that was killed. No node starts with them, and the next restore begins again.
+    // Leftovers of a killed restore. A node does not start with them, and the next restore starts over.
     fs::create_dir(folder.join("db")).expect("a folder");
     fs::write(folder.join("db/restoring"), "").expect("a file");
     fs::create_dir(folder.join("db/wal")).expect("a folder");
@@ -175,7 +175,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     let url = format!("http://{}", node.http());
     assert!(run(folder, &["service", "get", "shop", "--url", &url]).contains("10.0.0.1:8080"));
 
-    // Single configs are restored as ordinary writes, here into another namespace.
+    // Individual configs are restored as ordinary writes, here into another namespace.
     let put_back = ["restore", KEPT, "--configs-of", "public", "--as", "dev", "--yes"];
     assert!(run(folder, &put_back).contains("1 new"));
     assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 unchanged"));
@@ -221,7 +221,7 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
     );
     assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(9, 2));
 
-    // Both users change the same line. The second one gets both versions to decide, and no partial result is
+    // Both users change the same line. The second user gets both versions to resolve, and no partial result is
     // published.
     run(folder, &["config", "put", "app.yaml", "first"]);
     fs::write(folder.join("theirs"), text(5, 1)).expect("a file");
@@ -272,7 +272,7 @@ fn a_folder_is_published_where_it_differs() {
 fn a_release_is_promoted_and_a_machine_taken_out() {
     let (folder, node) = started();
     let folder = folder.path();
-    // The audit begins once the new cluster has raised its feature level.
+    // Auditing starts once the new cluster has raised its feature level.
     for number in 0.. {
         publish(&node, number);
         if run(folder, &["changes", "--of", "c0"]).contains("config.publish") {
@@ -296,7 +296,7 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
         "{told}"
     );
 
-    // One command takes back the whole release.
+    // One command reverts the entire release.
     fs::write(folder.join("b"), "b: 2").expect("a file");
     run(folder, &["config", "put", "b.yaml", "b", "-n", "test"]);
     run(folder, &["config", "put", "c.yaml", "b", "-n", "test"]);
@@ -319,7 +319,7 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
             &["service", "register", "shop", address, "--metadata", "zone=a"],
         );
     }
-    // Another machine whose address begins in the same way.
+    // Another machine whose address has the same prefix.
     run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
     assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("took 1 instance offline"));
     assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("offline"));
@@ -377,7 +377,7 @@ fn versions_are_what_was_published_with_their_message() {
     node.stop();
 }
 
-/// Scripts that start a container wait for `health`, and log in at once.
+/// Scripts that start a container wait for `health`, and then log in immediately.
 #[test]
 fn a_node_that_is_well_knows_its_first_administrator() {
     let folder = TempDir::new().expect("a folder");
@@ -390,7 +390,7 @@ fn a_node_that_is_well_knows_its_first_administrator() {
     node.stop();
 }
 
-/// A command that uses a node without a login gets a token from it. The token ends with the node's process.
+/// A command without credentials gets a token from the local node. The token expires when the node's process exits.
 #[test]
 fn a_watch_goes_on_after_a_restart() {
     let folder = TempDir::new().expect("a folder");
@@ -448,7 +448,7 @@ fn a_publish_waits_for_those_who_listen() {
     node.stop();
 }
 
-/// Runs a command that ends after one change, and repeats the change until then.
+/// Runs a command that exits after one change, and repeats the change until it does.
 fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
     std::thread::scope(|scope| {
         let watching = scope.spawn(|| run(folder, arguments));
@@ -560,10 +560,10 @@ async fn servers_that_know_v1_only_are_asked_with_it() {
     node.stop();
 }
 
-/// Stands for `...` in examples with a password.
+/// Replaces the `...` placeholder in examples with a password.
 const PASSWORD: &str = "correct horse";
 
-/// Starts the node again with an administrator.
+/// Restarts the node with an administrator.
 fn with_administrator(folder: &Path, node: Node) -> Node {
     node.stop();
     let settings = folder.join("env");
@@ -581,7 +581,7 @@ fn with_administrator(folder: &Path, node: Node) -> Node {
     node
 }
 
-/// Runs the examples of a page of the manual in one shell, like a user who follows it.
+/// Runs the examples of a manual page in one shell, as a user would.
 fn follow(page: &str) {
     let (folder, mut node) = started();
     let folder = folder.path();
@@ -593,7 +593,7 @@ fn follow(page: &str) {
         fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page)).expect("a page");
     let blocks = text.split("```sh\n").skip(1);
     let mut script: String = blocks.filter_map(|rest| rest.split("```").next()).collect();
-    // The server of this test is built and running already.
+    // The server for this test is already built and running.
     let lines = script.lines().filter(|line| !line.starts_with("cargo "));
     script = lines.map(|line| format!("{line}\n")).collect();
     assert!(script.lines().count() > 1, "{page} has no examples");
@@ -603,12 +603,12 @@ fn follow(page: &str) {
     if script.contains("password=...") {
         node = with_administrator(folder, node);
         settings.extend([("RNACOS_USER", "nacos"), ("RNACOS_PASSWORD", PASSWORD)]);
-        // The code for the first administrator is in the log. `tests/server/access.rs` has this request.
+        // The setup code for the first administrator is in the log. `tests/server/access.rs` covers this request.
         let lines = script.lines().filter(|line| !line.contains("setupCode=..."));
         script = lines.map(|line| format!("{line}\n")).collect();
     }
     let port = http_port_of(&settings);
-    // The old server of the page on moving is this one, too.
+    // This server also acts as the source server of the migration page.
     let script = script
         .replace("10.0.0.9:8848", "127.0.0.1:8848")
         .replace("127.0.0.1:8848", &format!("127.0.0.1:{port}"))

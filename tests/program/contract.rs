@@ -1,5 +1,5 @@
-//! The contract of the command line with scripts: exit codes, JSON documents, table columns and defaults. Sentences for
-//! people are not part of it.
+//! The contract of the CLI with scripts: exit codes, JSON documents, table columns and defaults. Human-readable
+//! messages are not part of it.
 //!
 //! `tests/fixtures/released/f9e5643.commands.txt` is what version 0.4 does for the cases in `contract/cases.txt`. To record
 //! it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields.
@@ -22,7 +22,7 @@ const RECORDED: &str = concat!(
 const DIFFERENCES: &[(&str, &str)] = &[
     // A display name is not an ID.
     ("config put a.yaml one -n Production --dry-run", "1 nothing"),
-    // Nothing is relaxed.
+    // No approval rule is relaxed.
     ("namespace approvals prod 0 --of-group sandbox", "1 nothing"),
     // These succeed again, as in version 0.3.
     (
@@ -37,12 +37,12 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("prompt rm absent", "0 text"),
     ("skill rm absent", "0 text"),
     ("skill push nightly", "0 text"),
-    // These were refused.
+    // Version 0.4 rejected these.
     ("role add ROLE_ADMIN bob", "0 text"),
     ("changes $ANN", "0 WHEN (UTC)|WHO|WHAT|TO WHAT"),
 ];
 
-/// Commands that refused or ignored `--json` in version 0.4, and now print a document.
+/// Commands that rejected or ignored `--json` in version 0.4, and now print a document.
 const NEW_JSON: &[&str] = &[
     "user ",
     "role ",

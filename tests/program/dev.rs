@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use support::process::{output, output_of, program};
 use support::wait::PATIENCE;
 
-/// A working directory with configs. Its folder `tmp` is where the command makes temporary folders.
+/// A working directory with configs. The command creates its temporary directories in the `tmp` subdirectory.
 struct Project(TempDir);
 
 impl Project {
@@ -37,7 +37,7 @@ impl Project {
         command
     }
 
-    /// What a successful command prints.
+    /// Runs a command that must succeed, and returns its output.
     #[track_caller]
     fn printed(&self, arguments: &str) -> String {
         let done = output(&mut self.rnacos(arguments));
@@ -45,7 +45,7 @@ impl Project {
         String::from_utf8(done.stdout).expect("a text")
     }
 
-    /// Waits for the end of a server whose input stays open, and checks that only its own folder is gone.
+    /// Waits for the server to exit while its stdin stays open, and checks that it deleted only its own directory.
     #[track_caller]
     fn ended(&self, mut server: Child) -> Output {
         let _open = server.stdin.take();
@@ -61,7 +61,7 @@ fn names_in(folder: &Path) -> Vec<String> {
     names.map(|name| name.expect("a text")).collect()
 }
 
-/// If a test fails, the pipe is closed, which ends the server.
+/// Spawns the server with piped stdin. If a test fails, the pipe is closed, which stops the server.
 fn spawn(command: &mut Command) -> Child {
     let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
     command.stderr(Stdio::piped()).spawn().expect("it starts")

@@ -1,5 +1,5 @@
-//! Nodes that have the addresses of all others in their settings. They form one cluster, and a node that has lost its
-//! disk joins it again. So do nodes that all have the address of the first one.
+//! Cluster bootstrap. Nodes whose settings list all other nodes form one cluster, and a node that has lost its disk
+//! rejoins it. The same applies to nodes that are all configured with the address of the first one.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use support::ports;
 use support::process::{Node, output};
 use support::wait::until_blocking;
 
-/// Writes the settings of three nodes, each in its own folder. Returns their HTTP ports.
+/// Writes the settings of three nodes, each in its own directory. Returns their HTTP ports.
 fn prepared(folder: &Path, more: &str) -> [u16; 3] {
     let http = [(); 3].map(|()| ports::free());
     let grpc = [(); 3].map(|()| ports::free());
@@ -61,7 +61,7 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
     let http = prepared(folder.path(), "");
     let place = |number: usize| folder.path().join(format!("node-{number}"));
     let start = |number: usize| Node::start(&place(number), "env", http[number]);
-    // The node that founds the cluster is missing, so the others wait.
+    // The node that bootstraps the cluster is missing, so the others wait.
     let others = [1, 2].map(|number| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         program.env_clear().args(["-e", "env"]).current_dir(place(number));

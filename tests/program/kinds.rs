@@ -1,6 +1,7 @@
-//! Crosses every kind of stored thing with every way to write, copy and back it up, against real servers.
+//! Tests every kind of stored object against every way to write, copy and back it up, using real servers.
 //!
-//! Each test compares what happens with the answers of `domain::kinds`, and with a table in `tests/fixtures`.
+//! Each test compares the observed behavior with the declarations in `domain::kinds`, and with a table in
+//! `tests/fixtures`.
 
 mod samples;
 mod site;
@@ -20,12 +21,12 @@ use site::{Answered, FIRST, Site, Thing};
 
 const SOURCE: &str = "source";
 
-/// Cells by kind and way, and those that contradict the list.
+/// Results by kind and operation, and those that contradict `domain::kinds`.
 #[derive(Default)]
 struct Table {
     cells: Vec<(StoredKind, &'static str, String)>,
     wrong: Vec<String>,
-    /// What the copiers have said.
+    /// The output of the copy commands.
     reports: String,
 }
 
@@ -37,7 +38,7 @@ impl Table {
         self.cells.push((kind, way, cell.to_owned()));
     }
 
-    /// Adds an answer that must be a success, or else a refusal with this word.
+    /// Adds a response that must be a success or, if `refusal` is given, a rejection that contains that word.
     fn answer(&mut self, kind: StoredKind, way: &'static str, answered: &Answered, refusal: Option<&str>) {
         match (answered, refusal) {
             (Ok(_), _) => self.add(kind, way, "done", refusal.is_none()),
@@ -84,7 +85,7 @@ async fn filled() -> Site {
     site
 }
 
-/// Number and action of the newest rows of the audit log.
+/// ID and action of the newest rows of the audit log.
 async fn audit(site: &Site) -> Vec<(u64, String)> {
     let page = site.data("/v3/console/rnacos/audit?pageSize=20").await;
     let rows = page["items"].as_array().expect("rows").iter();
@@ -114,7 +115,7 @@ async fn each_kind_is_written_only_with_its_permission_and_audited() {
             Some("authorization failed"),
         );
         if kind == StoredKind::ApprovalRule {
-            // It would replace the first rule, which needs an approval.
+            // This sample would replace the first rule, which requires an approval.
             continue;
         }
         let newest = audit(&site).await[0].0;
@@ -249,7 +250,7 @@ async fn a_full_disk_refuses_writes_and_accepts_removals() {
         let Some(remove) = sample(thing.kind).remove else {
             continue;
         };
-        // A rule guards the namespace of the samples.
+        // An approval rule protects the namespace of the samples.
         let namespace = if thing.kind == StoredKind::Namespace {
             "spare"
         } else {
@@ -292,7 +293,7 @@ async fn backups_have_the_kinds_that_the_list_names() {
                 kind => kind,
             });
         }
-        // The site has no locks, and follows nobody.
+        // The site has no locks, and does not sync with another registry.
         for &kind in StoredKind::ALL
             .iter()
             .filter(|kind| ![StoredKind::Lock, StoredKind::Follow].contains(kind))
@@ -319,7 +320,7 @@ async fn backups_have_the_kinds_that_the_list_names() {
     site.door.close().await;
 }
 
-/// Adds what a copier has done with each kind. `report` is all that it has said.
+/// Records what a copy command did with each kind. `report` is the command's complete output.
 async fn copied(
     table: &mut Table,
     copier: Copier,
@@ -329,7 +330,7 @@ async fn copied(
     report: &str,
 ) {
     let stays_in_namespace = matches!(copier, Copier::Promote | Copier::Clone) || way == "export zip";
-    // Lines with `+` list what was created, unless they say what it lacks.
+    // Lines with `+` list created items, unless they say that something is missing.
     let says = |words: &str| {
         report
             .lines()
@@ -389,7 +390,7 @@ async fn copiers_copy_each_kind_or_name_it() {
         ),
     ] {
         let target = Site::open().await;
-        // The exit code is 1 if the target cannot hold something.
+        // The exit code is 1 if the target cannot store an item.
         let run = |site: &Site, arguments: &str| {
             site.program(&site.admin, arguments, "")
                 .unwrap_or_else(|text| text)

@@ -1,4 +1,4 @@
-//! How long logins last when passwords, secrets and whole clusters are replaced.
+//! Whether logins stay valid when passwords, secrets and entire clusters are replaced.
 
 use std::fs;
 use std::io::Write as _;
@@ -14,16 +14,16 @@ use support::wait::until_blocking;
 
 const ADMINISTRATOR: &str = "username=nacos&password=Str0ng-and-long-1";
 
-/// Config that needs a login.
+/// A config route that requires authentication.
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 
-/// A backup without the secret for tokens, made at feature level 2.
+/// A backup without the token signing secret, created at feature level 2.
 const EARLIER: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
 
-/// Writes the settings of a server that requires logins. Returns its HTTP port.
+/// Writes the settings of a server that requires authentication. Returns its HTTP port.
 fn settle(folder: &Path) -> u16 {
     let [http, grpc] = [ports::free(), ports::free()];
     let settings = format!(
@@ -73,21 +73,21 @@ fn application(node: &Node, admin: &str) -> String {
     login(node, "username=shop&password=Long-enough-1").expect("a login")
 }
 
-/// 404 for a valid login, because there is no such config.
+/// Whether the token is accepted. A valid token gets 404, because the config does not exist.
 fn is_served(node: &Node, token: &str) -> bool {
     until_blocking("the login is checked", || {
         let answer = node.ask_as(token, "GET", CONFIG);
         match answer.status {
             404 => Some(true),
             403 => Some(false),
-            // A restored cluster makes its secret first.
+            // A restored cluster must generate its signing secret first.
             503 => None,
             status => panic!("{status}: {}", answer.body),
         }
     })
 }
 
-/// Runs a command with the settings of the server. Returns what it says.
+/// Runs a command with the settings of the server, and returns its output.
 fn run(folder: &Path, arguments: &[&str], input: &str) -> String {
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
     let program = program
@@ -123,7 +123,7 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
     let admin = login(&node, ADMINISTRATOR).expect("a login");
     let shop = application(&node, &admin);
 
-    // Somebody else sets it, the user does, and a command does.
+    // The password is changed by another user, by the user, and by a command.
     let [others, own] = ["/v1/auth/users", "/v3/auth/user"];
     change(
         &node,
@@ -147,7 +147,7 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
         "--password-stdin",
         "--keep-logins",
     ];
-    // As PowerShell passes it on.
+    // With a byte order mark and CRLF, as PowerShell pipes it.
     run(folder, &command, "\u{feff}Long-enough-4\r\n");
     let url = format!("http://shop:Long-enough-4@127.0.0.1:{http}");
     let told = run(folder, &["config", "ls", "--url", &url], "");
@@ -209,7 +209,7 @@ fn running_applications_stay_logged_in_after_a_restore() {
         ],
         "",
     );
-    // The new cluster can end the logins of the old one.
+    // The new cluster can revoke the logins of the old one.
     let admin = login(&node, ADMINISTRATOR).expect("a login");
     change(
         &node,

@@ -1,4 +1,4 @@
-//! Tests of the program `rnacos` as operators use it: the server process, its commands, upgrades and data folders.
+//! Tests of the `rnacos` binary as operators use it: the server process, its commands, upgrades and data directories.
 
 mod commands;
 mod contract;

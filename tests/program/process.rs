@@ -127,7 +127,7 @@ fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
     );
     assert!(node.seen.contains("capacity memory_mib="), "{}", node.seen);
 
-    // Names that Nacos accepts if its checks are switched off: `订单 a` in the group `组`.
+    // Names that Nacos accepts if its checks are disabled: `订单 a` in the group `组`.
     let name = "serviceName=%E8%AE%A2%E5%8D%95%20a&groupName=%E7%BB%84";
     let registered = node.ask("POST", &format!("/v1/ns/instance?{name}&ip=10.0.0.1&port=80"));
     assert!(registered.ends_with("\r\n\r\nok"), "{registered}");

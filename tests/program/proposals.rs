@@ -1,4 +1,4 @@
-//! The command line publishes only a proposal that somebody has seen, and shows all of it.
+//! The CLI publishes only a proposal revision that a user has seen, and shows all of its changes.
 
 use std::process::{Command, Output, Stdio};
 
@@ -35,7 +35,7 @@ impl Site {
         }
     }
 
-    /// Opens a proposal, or revises the one with the number `id`. Returns its number.
+    /// Opens a proposal, or revises proposal `id`. Returns its ID.
     async fn save(&self, token: &str, id: Option<u64>, mut change: Value) -> u64 {
         change["groupName"] = "DEFAULT_GROUP".into();
         change["dataId"] = "a".into();

@@ -1,9 +1,9 @@
-//! Compatibility with the commits that are in use: their data folders can be opened with all data, and their routes,
-//! settings, flags and metrics still exist.
+//! Compatibility with released commits: their data directories open without data loss, and their routes, settings,
+//! flags and metrics still exist.
 //!
-//! `tests/fixtures/released` has, for each commit, the folder of a node that was stopped, those of three nodes that
-//! were killed, and the answers that these servers gave. The tests start the present program in the same way as the
-//! operators of that version.
+//! For each commit, `tests/fixtures/released` has the data directory of a stopped node, those of three killed nodes,
+//! and the responses that these servers gave. The tests start the current binary in the same way as operators started
+//! that version.
 
 pub(crate) mod answers;
 
@@ -19,10 +19,10 @@ use crate::upgrades::{has_all, program, start};
 use support::process::{FIXTURES, Node, output, unpack, wait_for_port};
 use support::wait::until_blocking;
 
-/// The commits that are in use, oldest first.
+/// The released commits, oldest first.
 const RELEASES: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
 
-/// Starts nodes with their original env files, repeats the recorded requests, compares the answers, and stops the
+/// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
 /// nodes.
 fn opens_whole(folder: &Path, nodes: &[(&str, u16)]) {
     for (_, http) in nodes {
@@ -60,7 +60,7 @@ fn three_killed_nodes_of_each_release_open_whole() {
     }
 }
 
-/// Ports of its own let this test run beside those that need the recorded ones.
+/// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
 fn the_backups_of_levels_3_and_4_are_restored_whole() {
     restores_whole("c6013ff", "level-3.backup");
@@ -74,7 +74,8 @@ fn restores_whole(release: &str, backup: &str) {
     let (mut restore, _) = program(&folder, &[]);
     let restored = output(restore.args(["restore", backup]));
     assert!(restored.status.success(), "{restored:?}");
-    // A restored cluster does nothing by itself: its webhooks are off, and its proposals have lost their times.
+    // A restored cluster takes no action by itself: its webhooks are disabled, and its proposals are no longer
+    // scheduled.
     let file = folder.join("answers.json");
     let mut stored: Value = serde_json::from_slice(&fs::read(&file).expect("answers")).expect("JSON");
     for webhook in stored["level 3 webhooks"][1].as_array_mut().expect("webhooks") {
@@ -129,7 +130,7 @@ fn every_setting_and_flag_of_each_release_is_there() {
         let listed: BTreeSet<&str> = own
             .split(|sign: char| !sign.is_ascii_alphanumeric() && sign != '-' && sign != '_')
             .collect();
-        // The help of a subcommand lists only the flags that concern it, but the subcommand accepts all.
+        // The help of a subcommand lists only the relevant flags, but the subcommand accepts all.
         let unlisted = names.difference(&listed);
         let missing: Vec<_> = unlisted.clone().filter(|name| !all.contains(**name)).collect();
         assert!(
@@ -159,10 +160,10 @@ fn every_metric_of_each_release_is_there() {
     }
 }
 
-/// Routes whose status was wrong in a release, with the right one and the reason.
+/// Routes whose status was wrong in a release, with the correct status and the reason.
 const CORRECTED: [(&str, &str, u64); 0] = [];
 
-/// Asks each route without parameters, on a server that is otherwise empty.
+/// Requests each route without parameters on an otherwise empty server, and compares the status.
 fn answers_as(surface: &Value) {
     let folder = TempDir::new().expect("a folder");
     let node = Node::fresh(folder.path());

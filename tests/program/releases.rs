@@ -1,4 +1,4 @@
-//! Every command that changes configs has every route: a dry run, a proposal, a given time and an emergency.
+//! Every command that changes configs supports every publish route: dry run, proposal, scheduled and emergency.
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -7,7 +7,7 @@ use serde_json::Value;
 use support::accounts::{guarded, post, token};
 use support::door::Door;
 
-/// The administrator, who also has the role for emergencies, in a folder with files.
+/// The administrator, who also has the emergency role, working in a directory with files.
 struct Operator<'a> {
     door: &'a Door,
     token: &'a str,

@@ -10,7 +10,7 @@ use support::wait::until_blocking;
 
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
 
-/// Leaves a stopped node with one config. Returns its HTTP port.
+/// Creates a stopped node with one config. Returns its HTTP port.
 fn with_config(directory: &Path) -> u16 {
     let node = Node::fresh(directory);
     node.wait_until_ready();

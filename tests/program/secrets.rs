@@ -1,4 +1,4 @@
-//! Secrets stay out of backups for others, and a login in a URL out of all messages.
+//! Secrets never appear in backups meant for sharing, and credentials in a URL never appear in messages.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ const IN_URL: &str = "password-in-the-url";
 const WEBHOOK_TOKEN: &str = "token-of-the-chat";
 const WEBHOOK_SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS13ZWJob29rLTEyMzQ1Njc4";
 
-/// A node that requires logins, with its log in the file `log`.
+/// Starts a node that requires authentication, with its log in the file `log`.
 fn start() -> (TempDir, Node) {
     let (folder, http) = (TempDir::new().expect("a folder"), ports::free());
     let settings = format!(
@@ -69,7 +69,7 @@ fn a_second_site_gives_away_no_secret() {
             main.http()
         ),
     );
-    // Over HTTP, since the command would drop the login by itself.
+    // Sent over HTTP, because the command would strip the credentials itself.
     let follow = format!(
         "/nacos/v3/console/rnacos/follow?url=http://nacos:{IN_URL}@{}&readOnly=true&namespaces=public\
          &username=nacos&password={PASSWORD}",

@@ -1,5 +1,5 @@
-//! Who replaces only the program of commit 3f045f5 keeps a running server, also where a setting means something else now.
-//! Each test begins with a data folder of that commit.
+//! Replacing only the binary of commit 3f045f5 keeps the server working, even where the meaning of a setting has
+//! changed. Each test starts from a data directory of that commit.
 
 use crate::released::answers;
 use std::fs;
@@ -36,7 +36,7 @@ pub(crate) fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
     node
 }
 
-/// Starts a server that must refuse to run. Returns the reason.
+/// Starts a server that must fail to start. Returns the error message.
 fn refused(folder: &Path, environment: &[(&str, &str)]) -> String {
     let output = output(&mut program(folder, environment).0);
     assert!(!output.status.success(), "it must not start");
@@ -65,7 +65,7 @@ fn a_folder_with_quotes_in_its_name_stays_in_use() {
     node.stop();
     assert!(!folder.join("db1").exists());
 
-    // The warning has the commands that move the data.
+    // The warning contains the commands that move the data.
     let log = log(&folder);
     let (_, commands) = log.split_once("run `").expect("a warning");
     let (commands, _) = commands.split_once('`').expect("commands");
@@ -92,8 +92,8 @@ fn data_beside_a_folder_with_quotes_in_its_name_stay_in_use() {
     assert!(log(&folder).contains("That data is not used"));
 }
 
-/// The first node gets its token with quotes from the environment. The others take them for a part of it, as the release
-/// did.
+/// The first node gets its token from the environment, with quotes. The others treat the quotes as part of the token,
+/// as the release did.
 #[test]
 fn nodes_with_quotes_around_the_cluster_token_understand_each_other() {
     let unpacked = unpack(RELEASE);
@@ -126,7 +126,7 @@ fn nodes_with_quotes_around_the_cluster_token_understand_each_other() {
 fn secrets_that_need_their_quotes_keep_them() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
-    // Without the quotes one is too short, and the other is in every tutorial.
+    // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
     let environment = [
         ("RNACOS_CLUSTER_TOKEN", "\"abcdef\""),
         ("RNACOS_SERVER_IDENTITY_KEY", "\"serverIdentity\""),
@@ -180,7 +180,8 @@ fn a_password_that_was_stored_with_quotes_keeps_them() {
 fn variables_of_nacos_that_ask_for_logins_stop_only_new_clusters() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
-    // The recorded node requires logins by the setting of this server, which then answers the question.
+    // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
+    // variables.
     let file = folder.join("env1");
     let text = fs::read_to_string(&file).expect("settings");
     fs::write(&file, text.replace("RNACOS_ENABLE_OPEN_API_AUTH=true\n", "")).expect("settings");

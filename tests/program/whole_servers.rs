@@ -1,4 +1,4 @@
-//! A server that is killed while MCP servers are released has each of them as a whole or not at all.
+//! Releasing an MCP server is atomic: after the node is killed, each MCP server is either complete or absent.
 
 use std::sync::mpsc;
 use std::thread;
@@ -12,7 +12,7 @@ use support::wait::{PATIENCE, until_blocking};
 const ROUNDS: u64 = 5;
 const TOOLS: usize = 200;
 
-/// `PATH?name=value&…`
+/// Builds `PATH?name=value&…`.
 fn target(path: &str, fields: &[(&str, &str)]) -> String {
     let query = Serializer::new(String::new()).extend_pairs(fields).finish();
     format!("/nacos{path}?{query}")
@@ -57,7 +57,7 @@ fn a_killed_node_has_whole_mcp_servers() {
     for round in 0..ROUNDS {
         let node = Node::fresh(folder.path());
         node.wait_until_ready();
-        // Each round begins with what the kill of the last one has left.
+        // Each round starts from the state that the previous kill left.
         let servers = count(&node, "mcp-server-versions");
         assert!(servers >= known, "{known} were acknowledged, {servers} are there");
         assert_eq!(
@@ -75,7 +75,7 @@ fn a_killed_node_has_whole_mcp_servers() {
             let tools = whole["data"]["toolSpec"]["tools"].as_array().map(Vec::len);
             assert_eq!(tools, Some(TOOLS), "{name}");
         }
-        // The first release succeeds when the new cluster has raised its feature level.
+        // The first release succeeds once the new cluster has raised its feature level.
         until_blocking("a release succeeds", || release(&node, &format!("s-{round}")));
         known = servers + 1;
         let (done, acknowledged) = mpsc::channel();
@@ -90,7 +90,7 @@ fn a_killed_node_has_whole_mcp_servers() {
                 }
             });
             acknowledged.recv_timeout(PATIENCE).expect("a release");
-            // Each round ends at another moment of a release.
+            // Each round kills the node at a different point in a release.
             thread::sleep(Duration::from_millis(7 * round));
             node.kill();
             known += 1 + acknowledged.iter().count() as u64;

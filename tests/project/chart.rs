@@ -1,6 +1,7 @@
-//! The Helm chart is the only source of the plain manifest for Kubernetes.
+//! The plain Kubernetes manifest is generated from the Helm chart.
 //!
-//! The manifest names a checksum of the chart and of its own text. So a change of either is noticed without Helm.
+//! The manifest contains a checksum of the chart and of its own content, so a change to either is detected without
+//! Helm.
 
 use std::io::ErrorKind;
 use std::process::Command;
@@ -45,7 +46,7 @@ fn the_chart_has_the_version_of_the_server() {
     }
 }
 
-/// The objects that Helm makes with the defaults, or `None` if Helm is not installed.
+/// Renders the chart with default values; `None` if Helm is not installed.
 fn rendered() -> Option<String> {
     let mut helm = Command::new("helm");
     helm.args(["template", "nacos", CHART, "--kube-version", "1.30.0"]);
@@ -59,7 +60,7 @@ fn rendered() -> Option<String> {
         String::from_utf8_lossy(&output.stderr)
     );
     let text = String::from_utf8(output.stdout).expect("UTF-8");
-    // Versions of Helm differ in their empty lines.
+    // Helm versions differ in the blank lines that they emit.
     let lines = text.lines().filter(|line| !line.is_empty());
     Some(lines.map(|line| format!("{line}\n")).collect())
 }

@@ -1,5 +1,5 @@
-//! Checks the manual against the code. `REWRITE=1` updates the tables in docs/ that are generated from the code, and the
-//! files that are generated from the list of alarms.
+//! Checks the manual against the code. `REWRITE=1` updates the tables in docs/ that are generated from the code, and
+//! the files that are generated from the list of alerts.
 
 mod chinese;
 mod constants;
@@ -11,7 +11,7 @@ mod versions;
 use std::fs;
 use std::path::Path;
 
-/// Page, mark, and the text that must be between `<!-- mark:begin -->` and `<!-- mark:end -->`.
+/// Page, marker, and the text that must be between `<!-- mark:begin -->` and `<!-- mark:end -->`.
 fn tables() -> [(&'static str, &'static str, String); 8] {
     [
         ("docs/settings.md", "settings", engine::settings::markdown()),
@@ -80,7 +80,7 @@ fn alarms_ask_for_metrics_that_there_are() {
     }
 }
 
-/// Removes the marks for code from a text, and replaces links by their text.
+/// Strips code backticks from Markdown, and replaces links with their text.
 fn without_marks(text: &str) -> String {
     let mut text = text.replace('`', "");
     while let Some((before, link)) = text.split_once("](") {
@@ -90,7 +90,7 @@ fn without_marks(text: &str) -> String {
     text.replace('[', "")
 }
 
-/// Converts the alarms in docs/operations.md to rules for Prometheus.
+/// Converts the alerts in docs/operations.md to Prometheus rules.
 fn rules() -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operations.md");
     let text = fs::read_to_string(path).expect("docs/operations.md");

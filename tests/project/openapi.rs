@@ -1,5 +1,5 @@
-//! Checks that docs/openapi.json describes every route. It is generated from the table of routes, and from the
-//! requests and answers of `tests/server/conformance.rs`. `REWRITE=1 cargo test --test project openapi` updates it.
+//! Checks that docs/openapi.json describes every route. It is generated from the route table, and from the requests and
+//! responses of `tests/server/conformance.rs`. `REWRITE=1 cargo test --test project openapi` updates it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,7 +9,7 @@ use rnacos::http::routes::{Access, Route, Verb};
 use rnacos::http::table::ROUTES;
 use serde_json::{Value, json};
 
-/// Recorded requests and their answers.
+/// Recorded requests and their responses.
 const SUITES: &[(&str, &str)] = &[
     (
         include_str!("../suites/oracle/cases_base.json"),
@@ -33,7 +33,7 @@ const SUITES: &[(&str, &str)] = &[
     ),
 ];
 
-/// A recorded request that this server answers in the same way.
+/// A recorded request to which this server gives the same response.
 struct Exchange {
     method: String,
     path: String,
@@ -79,7 +79,7 @@ fn is_at(route: &Route, exchange: &Exchange) -> bool {
         && (&mut wanted).zip(&mut found).all(agree)
 }
 
-/// Derives a schema that fits all these values.
+/// Infers a schema that matches all these values.
 fn schema(values: &[&Value]) -> Value {
     let mut kinds = BTreeSet::new();
     let (mut fields, mut items, mut has_other_names) =
@@ -97,7 +97,7 @@ fn schema(values: &[&Value]) -> Value {
             }
             Value::Object(object) => {
                 for (name, value) in object {
-                    // Names that users have chosen are not names of fields.
+                    // User-defined keys are not field names.
                     let is_field = name
                         .chars()
                         .all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-');
@@ -197,7 +197,7 @@ fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
     operation
 }
 
-/// Writes each path on a line of its own, so that reviewers see what has changed.
+/// Generates the document with one path per line, so that diffs are easy to review.
 fn document() -> String {
     let exchanges = exchanges();
     let mut paths = BTreeMap::<&str, serde_json::Map<String, Value>>::new();

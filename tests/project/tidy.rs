@@ -1,5 +1,5 @@
-//! Rules of this project that the compiler does not check: dependencies between modules, forbidden calls, the length
-//! of functions, a description at the beginning of each file, and the accepted packages.
+//! Project rules that the compiler does not check: dependencies between modules, forbidden calls, function length, a
+//! doc comment at the top of each file, and allowed packages.
 
 mod loops;
 mod sizes;
@@ -9,10 +9,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Folders with the modules of the server: the root crate and the crates below it.
+/// Source directories of the server: the root crate and the crates below it.
 const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 
-/// Crates that count as one module, and their folders.
+/// Crates that are treated as a single module, and their directories.
 const WHOLE: &[(&str, &str)] = &[
     ("cli", "crates/cli/src"),
     ("client", "crates/client/src"),
@@ -20,8 +20,8 @@ const WHOLE: &[(&str, &str)] = &[
     ("migration", "crates/migration/src"),
 ];
 
-/// The modules of the server that each module may use. The order is that of docs/architecture.md: a module may
-/// only use modules below it. All may use `platform`.
+/// The server modules that each module may depend on. The order is that of docs/architecture.md: a module may only use
+/// modules below it. All may use `platform`.
 const ARROWS: &[(&str, &[&str])] = &[
     ("main", &["cli", "server", "settings", "telemetry", "error"]),
     (
@@ -287,7 +287,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("terminal", &[]),
     ("urgent", &[]),
     ("tls", &["clock"]),
-    // The topics of `src/service`. Those that are not in `SERVICE_BASE` may also use all of that.
+    // The submodules of `src/service`. Those that are not in `SERVICE_BASE` may also use everything in it.
     ("service::activity", &["access", "services"]),
     ("service::namespace_settings", &["access", "services"]),
     ("service::undo", &["config", "release", "services"]),
@@ -358,7 +358,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("service::bugs", &[]),
 ];
 
-/// The topics of `src/service` that all others are built on.
+/// The submodules of `src/service` that all others may depend on.
 const SERVICE_BASE: &[&str] = &[
     "bugs",
     "caller",
@@ -377,7 +377,7 @@ const SERVICE_BASE: &[&str] = &[
     "wall_clock",
 ];
 
-/// Forbidden texts, the files in which they are allowed, and the reason.
+/// Forbidden strings, the files in which they are allowed, and the reason.
 const BANNED: &[(&str, &[&str], &str)] = &[
     ("dbg!(", &[], "left over from a search for a bug"),
     (
@@ -433,7 +433,7 @@ const LONG_FUNCTIONS: &[&str] = &[
     "crates/engine/src/consensus/node.rs: start",
     // A single struct literal with the initial state of the core.
     "raft/src/node.rs: new",
-    // Lists: a command or a question each, with the one call that answers it.
+    // Dispatch functions: one match arm with a single call for each command or query.
     "crates/cli/src/config.rs: run",
     "src/service/answers.rs: answer_node",
 ];
@@ -542,7 +542,7 @@ fn nothing_banned_is_written() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Texts that tie code to an operating system.
+/// Strings that indicate OS-specific code.
 const OF_ONE_SYSTEM: &[&str] = &[
     "os::unix",
     "os::fd",
@@ -563,7 +563,7 @@ const OF_ONE_SYSTEM: &[&str] = &[
     "target_os",
 ];
 
-/// Builds for Windows and macOS take too long for each change. This finds what would break most of them.
+/// Windows and macOS builds are too slow to run for each change. This test catches most changes that would break them.
 #[test]
 fn only_platform_knows_the_operating_system() {
     let platforms = ["storage/src/platform", "crates/engine/src/platform"];
@@ -578,7 +578,7 @@ fn only_platform_knows_the_operating_system() {
         }
         let lines = production_lines(&file).into_iter();
         for (number, line) in lines.take_while(|(_, line)| !line.starts_with("#[cfg(all(test")) {
-            // Only the program can choose its allocator.
+            // Only the binary can choose its allocator.
             let is_excused = line.trim_start().starts_with("//") || line.contains("\"jemalloc\"");
             if !is_excused && OF_ONE_SYSTEM.iter().any(|word| line.contains(word)) {
                 wrong.push(format!("{name}:{number}: {}", line.trim()));
@@ -665,7 +665,7 @@ fn nothing_points_outside_the_project() {
     assert!(wrong.is_empty(), "paths of some machine:\n{}", wrong.join("\n"));
 }
 
-/// Accepted licences of packages.
+/// Allowed package licenses.
 const LICENCES: &[&str] = &[
     "MIT",
     "Apache-2.0",
@@ -682,7 +682,7 @@ const LICENCES: &[&str] = &[
     "Apache-2.0 WITH LLVM-exception",
 ];
 
-/// Packages that are used in two versions, and the packages that cause this.
+/// Packages that are allowed in two versions, with the dependents that cause this.
 const TWICE: &[&str] = &[
     // tonic uses an older version.
     "base64",
@@ -743,7 +743,7 @@ fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Packages whose private file formats `storage` reads, with the versions for which it was tested.
+/// Packages whose private file formats `storage` reads, pinned to the tested versions.
 const EXACT: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.1.10")];
 
 #[test]
@@ -769,7 +769,7 @@ fn packages_whose_files_we_read_ourselves_do_not_move() {
     }
 }
 
-/// Crates whose tests cannot wait, because they have no threads, sockets or processes.
+/// Crates whose tests cannot hang on a wait, because they have no threads, sockets or processes.
 const NEVER_WAITING: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
 
 #[test]
@@ -831,7 +831,7 @@ fn read(file: &Path) -> String {
     fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
-/// Rust files below a folder of the project, as sorted relative paths.
+/// Rust files below a project directory, as sorted relative paths.
 fn rust_files(dir: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut open = vec![root().join(dir)];
@@ -871,7 +871,7 @@ fn tracked_files() -> Vec<PathBuf> {
         .collect()
 }
 
-/// Name of the crate that counts as one module, if the file belongs to one.
+/// Returns the name of the file's crate, if that crate is treated as a single module.
 fn whole(file: &Path) -> Option<&'static str> {
     let found = WHOLE.iter().find(|(_, dir)| file.starts_with(dir));
     found.map(|(name, _)| *name)
@@ -925,7 +925,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     crates
         .iter()
         .flat_map(|name| code.match_indices(name))
-        // In texts, such as log filters, a path is no use of the module.
+        // A path inside a string literal, such as a log filter, is not a use of the module.
         .filter(|(at, _)| !code[..*at].ends_with('"'))
         .map(|(at, word)| {
             let rest = &code[at + word.len()..];
@@ -937,7 +937,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
         .collect()
 }
 
-/// Functions of a file with their numbers of lines. This relies on the formatting of rustfmt.
+/// Returns the functions of a file with their line counts. Relies on rustfmt formatting.
 fn functions(file: &Path) -> Vec<(String, usize)> {
     let lines = production_lines(file);
     let mut found = Vec::new();

@@ -117,13 +117,13 @@ async fn wrong_passwords_are_limited_and_right_ones_pass() {
         statuses.push(door.post("/nacos/v1/auth/login", wrong).await.status);
     }
     assert_eq!(statuses, [403, 403, 403, 403, 403, 429, 429]);
-    // A client that has logged in successfully before is not locked out by wrong passwords of others.
+    // A client that has logged in successfully before is not locked out by the failed logins of other clients.
     assert_eq!(
         door.post("/nacos/v1/auth/login", &login("nacos")).await.status,
         200
     );
-    // Some SDKs send their password with each request. Those that still have the old one do not lock out those that were
-    // restarted with the new one.
+    // Some SDKs send their password with each request. Clients that still use the old password do not lock out those
+    // that were restarted with the new one.
     let admin = token(&door, "nacos").await;
     user(&door, &admin, "shop", "public:*:*", "r").await;
     let change = format!(
@@ -156,7 +156,7 @@ async fn without_an_administrator_applications_and_their_logins_go_on() {
     );
     // Managing users always requires a login. Otherwise the first client could make itself the administrator.
     let users = "/nacos/v1/auth/users?search=blur&pageNo=1&pageSize=9";
-    // The answer is 503 until the new cluster has reached the feature level for users.
+    // The response is 503 until the new cluster has reached the feature level for users.
     until("there can be users", async || door.get(users).await.status != 503).await;
     assert_eq!(door.get(users).await.status, 403);
     let begin = door
@@ -169,7 +169,7 @@ async fn without_an_administrator_applications_and_their_logins_go_on() {
     door.close().await;
 }
 
-/// None of these headers replaces a login. Several of them did in versions of Nacos.
+/// None of these headers bypasses authentication. Several of them did in some Nacos versions.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_header_takes_the_place_of_a_login() {
     let door = guarded().await;
@@ -222,7 +222,7 @@ async fn before_logins_are_needed_it_is_told_who_has_none() {
     assert_eq!(told, [(Some("GET /v1/cs/configs"), Some(2), Some(""))]);
 }
 
-/// After logins are required, operators look for the applications that were forgotten.
+/// After enabling authentication, operators need to find the applications that still have no credentials.
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_applications_are_named() {
     let door = guarded().await;
@@ -623,8 +623,8 @@ async fn users_are_managed_on_the_machine_of_a_node() {
     assert_eq!(door.get(&users).await.status, 403, "its tokens have ended");
 }
 
-/// Lists which user may use which route. The table is in a file, so that reviewers see changes of it. `REWRITE=1
-/// cargo test --test server access` updates the file.
+/// Lists which user may use which route. The table is stored in a file, so that changes show up in review.
+/// `REWRITE=1 cargo test --test server access` updates the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
     let door = guarded().await;

@@ -1,12 +1,12 @@
-//! Routes that take the address of an instance or a client know it in every spelling. Addresses that the server makes keep
-//! the prefix by which a proxy forwards.
+//! Routes that take the address of an instance or a client accept every notation of it. URLs that the server generates
+//! keep the path prefix of a reverse proxy.
 
 use serde_json::Value;
 use support::door::Door;
 
 const LONG: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
 
-/// Routes with the parameter `ip` that do not look for an instance. They ask for listeners, or for the node of a client.
+/// Routes with an `ip` parameter that does not identify an instance. They query listeners, or the node of a client.
 const OF_OTHERS: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/core/"];
 
 #[tokio::test]

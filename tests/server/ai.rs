@@ -16,12 +16,12 @@ const AGENTS: &str = "/nacos/v3/admin/ai/a2a";
 const PROMPTS: &str = "/nacos/v3/admin/ai/prompt";
 const SKILLS: &str = "/nacos/v3/admin/ai/skills";
 
-/// A form with these fields.
+/// Encodes these fields as a form.
 fn form(fields: &[(&str, &str)]) -> String {
     Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
-/// `data` of a successful answer.
+/// Returns the `data` field of a successful response.
 fn data(answer: &Answer) -> Value {
     assert_eq!(answer.status, 200, "{answer:?}");
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
@@ -55,7 +55,7 @@ fn tools(count: usize) -> Value {
     json!({"tools": tools.collect::<Vec<_>>(), "toolsMeta": {}})
 }
 
-/// Releases a version over gRPC, with the service that its programs register at.
+/// Releases a version over gRPC, with the service in which its instances register.
 async fn release(client: &mut Client, version: &str, tools: &Value) -> Value {
     let body = json!({
         "namespaceId": "public", "mcpName": "weather", "serverSpecification": server(version),
@@ -102,7 +102,7 @@ async fn a_server_with_200_tools_is_one_entry_and_its_addresses_end_with_their_c
     assert_eq!(registered["type"], "registerEndpoint", "{registered}");
     let found = query_mcp(&mut client).await;
     assert_eq!(found["backendEndpoints"][0]["address"], "10.0.0.7", "{found}");
-    // Clients compare whole answers to learn of a change.
+    // Clients detect changes by comparing entire responses.
     assert_eq!(found, query_mcp(&mut client).await);
     drop(program);
     until("the address of a lost program is gone", async || {
@@ -137,7 +137,7 @@ async fn operators_release_read_list_and_delete_servers_over_http() {
     })
     .await;
 
-    // What gateways do: find the summaries, then read the version.
+    // As a gateway does: find the summaries, then read the version.
     let configs = "/nacos/v1/cs/configs";
     let search = form(&[
         ("search", "blur"),
@@ -197,7 +197,7 @@ async fn agents_are_found_with_both_forms_of_a_card() {
         let query = json!({"namespaceId": "public", "agentName": card["name"]});
         let found = ask(&mut client, "QueryAgentCardRequest", &query).await;
         let found = &found["agentCardDetailInfo"];
-        // Whatever form was released, clients of either generation find an address.
+        // Regardless of the released card format, both old and new clients find an address.
         assert!(found["url"].is_string(), "{found}");
         assert!(found["supportedInterfaces"][0]["url"].is_string(), "{found}");
         assert_eq!(found["version"], card["version"]);
@@ -420,7 +420,7 @@ async fn everything_is_there_after_a_restart() {
     door.close().await;
 }
 
-/// The files of an export of Nacos 3 with an MCP server, in its order. Its export leaves out the tags of configs.
+/// The files of a Nacos 3 export with an MCP server, in the original order. Nacos exports omit config tags.
 fn nacos_export() -> Vec<u8> {
     let id = "1f0d2a35-3b69-4f7f-9a53-0c8d5b1e7a42";
     let summary = json!({
@@ -483,7 +483,7 @@ async fn servers_in_an_export_of_nacos_are_found_by_name() {
     let found = &found["mcpServerDetailInfo"];
     assert_eq!(found["toolSpec"]["tools"][0]["name"], "find", "{found}");
     assert_eq!(found["allVersions"][0]["is_latest"], true);
-    // It can be changed like any other.
+    // The imported server can be changed like any other.
     let next = json!({"name": "orders", "protocol": "mcp-sse", "versionDetail": {"version": "1.1.0"}});
     let body = json!({"namespaceId": "public", "mcpName": "orders", "serverSpecification": next});
     let released = ask(&mut client, "ReleaseMcpServerRequest", &body).await;
@@ -518,7 +518,7 @@ async fn a_draft_is_seen_by_operators_until_it_is_submitted() {
     let offline = data(&door.post(&format!("{MCP}/offline"), &publish).await);
     assert_eq!(offline["status"], "offline");
     assert_eq!(door.get(client).await.status, 404);
-    // Web consoles have the same routes below a path of their own.
+    // The web console has the same routes under its own path prefix.
     let console = "/nacos/v3/console/ai/mcp";
     data(&door.post(&format!("{console}/online"), &publish).await);
     assert_eq!(data(&door.get(client).await)["version"], "0.0.1");
@@ -527,7 +527,7 @@ async fn a_draft_is_seen_by_operators_until_it_is_submitted() {
     door.close().await;
 }
 
-/// Sends a request of a program that has no gRPC connection.
+/// Sends a request as an application without a gRPC connection.
 async fn as_program(door: &Door, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
     let query = form(fields);
     let request = format!(
@@ -558,7 +558,7 @@ async fn a_program_without_a_connection_keeps_its_addresses_by_heartbeats() {
         "10.0.0.7"
     );
     assert_eq!(data(&as_program(&door, "PUT", "/heartbeat", &[]).await), times);
-    // It names no version when it leaves.
+    // The application specifies no version when it deregisters.
     data(&as_program(&door, "DELETE", "", &address[..3]).await);
     assert_eq!(query_mcp(&mut client).await["backendEndpoints"], json!([]));
     door.close().await;
@@ -591,7 +591,7 @@ async fn an_address_can_leave_when_another_version_is_the_latest() {
     door.close().await;
 }
 
-/// A router reads a server, changes its tools and sends everything back.
+/// A router reads an MCP server, changes its tools and sends everything back.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_is_sent_back_as_it_was_read_stays_the_same() {
     let door = Door::open(&[]).await;
@@ -656,7 +656,7 @@ async fn skills_are_found_by_words() {
     door.close().await;
 }
 
-/// VS Code puts the cursor into the address as it is, and repeats the searched text for no other page than the first.
+/// VS Code puts the cursor into the URL unescaped, and sends the search text only with the first page.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_registry_client_reads_one_page_after_the_other() {
     let door = Door::open(&[]).await;

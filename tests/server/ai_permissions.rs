@@ -1,4 +1,4 @@
-//! The permission for an MCP server or an agent covers the services that are made for it, and no other.
+//! The permission for an MCP server or an agent covers only the services that are created for it.
 
 use form_urlencoded::Serializer;
 use proto::nacos::ai::{
@@ -16,7 +16,7 @@ const AGENTS: &str = "/nacos/v3/admin/ai/a2a";
 /// The only instance of the service `payment`.
 const PAYMENT: &str = "10.0.0.1";
 
-/// A server with the service `payment`, an administrator, and dana, who has only this permission.
+/// A server with the service `payment`, an administrator, and the user dana, who has only the given permission.
 struct Site {
     door: Door,
     admin: String,
@@ -114,7 +114,7 @@ async fn a_release_needs_the_permission_for_each_service_that_it_refers_to() {
         let refused = sdk.ask_with(&request, &[("accessToken", &site.dana)]).await;
         assert_eq!(refused.body["errorCode"], 403, "{server}: {refused:?}");
     }
-    // A name cannot lead into another group, because it is encoded in the name of its service.
+    // A name cannot escape into another group, because it is encoded in the service name.
     ok(&site.release(&site.dana, &other_group, Some(&address)).await);
     assert!(
         !site
@@ -185,7 +185,7 @@ async fn a_stored_reference_is_not_followed_without_the_permission() {
     assert_eq!(site.register(&site.dana, "POST", "mine").await.status, 403);
     assert!(!site.instances("payment").await.contains("10.6.6.6"));
 
-    // What another has registered there is neither kept alive nor removed.
+    // An instance that another user registered in that service is neither kept alive nor removed.
     ok(&site.register(&site.admin, "POST", "mine").await);
     let heartbeat = format!("{ENDPOINTS}/heartbeat");
     assert_eq!(site.send(&site.dana, "PUT", &heartbeat, &[]).await.status, 404);

@@ -1,4 +1,4 @@
-//! Changes of the AI registry by each route, and what strangers learn of it.
+//! AI registry changes through each publish route, and what unauthorized users can learn about the registry.
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use support::wait::until;
 
 const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
 
-/// A server that requires logins, with a client of it.
+/// A client of a server that requires authentication.
 #[derive(Clone, Copy)]
 struct Asker<'a> {
     door: &'a Door,
@@ -16,7 +16,7 @@ struct Asker<'a> {
 }
 
 impl Asker<'_> {
-    /// `path` is below `/nacos/v3/admin/ai`, unless it begins with a slash.
+    /// Sends a request. `path` is relative to `/nacos/v3/admin/ai`, unless it starts with a slash.
     async fn send(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
         let base = if path.starts_with('/') {
             ""

@@ -1,4 +1,4 @@
-//! Logins at an identity provider: of people in a browser, and of programs with its tokens.
+//! Authentication with an OIDC identity provider: browser logins for users, and provider tokens for applications.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,7 @@ const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 const USERS: &str = "/nacos/v3/console/rnacos/access/users";
 const BEGIN: &str = "/v3/auth/oidc/login?here=1";
 
-/// A server that requires logins everywhere and knows this provider.
+/// Starts a server that requires authentication everywhere and uses this provider.
 async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> Door {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
@@ -34,7 +34,7 @@ async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> Door {
     door
 }
 
-/// A browser: it keeps cookies, and does not follow where it is led.
+/// A simulated browser that stores cookies and does not follow redirects.
 #[derive(Default)]
 struct Browser(HashMap<String, String>);
 
@@ -60,7 +60,7 @@ impl Browser {
         answer
     }
 
-    /// Goes to the provider, logs in there and comes back. Returns the page of the console to which that leads.
+    /// Runs the login flow through the provider. Returns the console page that it finally redirects to.
     async fn log_in(&mut self, door: &Door, provider: &MockProvider) -> String {
         let away = self.get(door, BEGIN).await;
         let given = provider.log_in(location(&away));
@@ -123,7 +123,7 @@ async fn listed(door: &Door, admin: &str, name: &str) -> Value {
 async fn the_way_leads_through_one_address_and_back_to_a_page_of_ours() {
     let provider = MockProvider::start().await;
     let door = server(&provider, &[]).await;
-    // Whoever begins elsewhere is first sent to the address that the provider knows.
+    // A login that starts at another address is first redirected to the address that is registered with the provider.
     let answer = door.get("/nacos/v3/auth/oidc/login?page=/configs").await;
     assert_eq!(
         location(&answer),

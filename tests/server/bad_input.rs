@@ -3,10 +3,9 @@
 //! Goal: the client gets an error in the format of the API that it uses, nothing is changed, and the server and the
 //! connection remain usable.
 //!
-//! Method: the test goes through the table of routes. It fails for a route without a row in `bad_input/cases.rs`, and
-//! for a row without a route. It sends the cases of each row, and common ones for all routes (method, encoding,
-//! sizes, types) over sockets. After each row it compares everything that clients can see of the stored state with
-//! the state before.
+//! Method: the test iterates over the route table. It fails for a route without a row in `bad_input/cases.rs`, and for
+//! a row without a route. It sends the cases of each row, and common ones for all routes (method, encoding, sizes,
+//! types), over sockets. After each row it checks that the client-visible state is unchanged.
 
 mod access;
 mod ai;
@@ -28,7 +27,7 @@ use support::wait::within;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// Formats of errors, by version of the API.
+/// Error formats, by API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shape {
     /// Text, usually `caused: …;`.
@@ -93,7 +92,7 @@ async fn furnished() -> (Door, Vec<String>) {
         door.post("/nacos/v1/console/namespaces", namespace).await.body,
         "true"
     );
-    // The timeouts are so long that the instance needs no beats during the test.
+    // The timeouts are long enough that the instance needs no heartbeats during the test.
     let instance = "serviceName=kept&ip=10.0.0.1&port=80&metadata=preserved.heart.beat.timeout=86400000,\
         preserved.ip.delete.timeout=86400000";
     let registered = door.post("/nacos/v1/ns/instance", instance).await;
@@ -105,7 +104,7 @@ async fn furnished() -> (Door, Vec<String>) {
 /// Sends one request on a new connection. Afterwards the connection must be usable, or be closed properly.
 async fn send(door: &Door, request: &[u8]) -> Answer {
     let mut socket = TcpStream::connect(door.address()).await.expect("a connection");
-    // The server may answer and close the connection before it has received everything.
+    // The server may respond and close the connection before it has received the entire request.
     drop(socket.write_all(request).await);
     let answer = read_answer(&mut socket).await;
     if answer.header("connection") == Some("close") {
@@ -194,7 +193,7 @@ async fn wrong_parameters_are_told_and_change_nothing() {
         for case in &row.cases {
             for request in both_ways(row.verb, row.path, case.input.as_bytes()) {
                 let answer = send(&door, &request).await;
-                // Some errors of a filter in Nacos are text, in API v3 only those of one route.
+                // Some errors from Nacos filters are plain text; in API v3, only those of one route.
                 let is_v3 = row.path.starts_with("/v3/");
                 let text = if is_v3 { case.text.trim_end() } else { &case.text };
                 check(&row, &case.input, &answer, case.status, text);
@@ -246,7 +245,7 @@ async fn what_cannot_be_read_is_told_and_changes_nothing() {
                     .windows(input.len() + 1)
                     .any(|part| part.ends_with(input) && part[0] == b'?');
                 if is_in_line && !input.is_ascii() {
-                    // Without a valid request line hyper refuses the request before the server determines the route.
+                    // Without a valid request line, hyper rejects the request before the server determines the route.
                     assert_eq!((answer.status, answer.header("connection")), (400, Some("close")));
                 } else {
                     check(&row, &shown, &answer, 400, text);
@@ -267,7 +266,7 @@ async fn what_cannot_be_read_is_told_and_changes_nothing() {
     end(door).await;
 }
 
-/// A body of another type is not read as a form, so the first required parameter is missing.
+/// A body with another content type is not parsed as a form, so the first required parameter is missing.
 #[tokio::test(flavor = "multi_thread")]
 async fn bodies_of_another_type_are_no_forms() {
     let (door, before) = furnished().await;
@@ -325,7 +324,7 @@ async fn other_methods_are_told_by_every_path() {
                 true => &["GET", "POST", "PUT", "DELETE", "PATCH"][..],
                 false => &known,
             };
-            // Health routes answer OPTIONS like GET.
+            // Health routes treat OPTIONS like GET.
             let is_probe = ["/health", "/liveness", "/readiness", "/health/server"]
                 .iter()
                 .any(|end| path.ends_with(end));

@@ -1,4 +1,4 @@
-//! The limits that follow from the memory of a node, as clients and operators meet them.
+//! The limits derived from a node's memory, as clients and operators experience them.
 
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use serde_json::Value;
@@ -6,14 +6,14 @@ use support::door::Door;
 use support::grpc_node::Client;
 use support::wait::until;
 
-/// The members as the console gets them; here there is one.
+/// Returns the only cluster member, as the console gets it.
 async fn member(server: &Door) -> Value {
     let answer = server.get("/nacos/v3/console/rnacos/members").await;
     let mut answer: Value = serde_json::from_str(&answer.body).expect("JSON");
     answer["data"][0].take()
 }
 
-/// The amount in use, and the limit.
+/// Returns the usage and the limit of a quota.
 async fn share(server: &Door, of: &str) -> (u64, u64) {
     let member = member(server).await;
     let shares = member["shares"].as_array().expect("a list");

@@ -1,4 +1,4 @@
-//! Logins with accounts of the company, beside those with a password here.
+//! Logins with LDAP accounts, alongside local accounts.
 
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ const LOGIN: &str = "/nacos/v1/auth/login";
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 const USERS: &str = "/nacos/v3/console/rnacos/access/users";
 
-/// An account of the directory, with its password and group.
+/// An LDAP account, with its password and group.
 pub(crate) fn person(uid: &str, password: &str, group: &str) -> MockEntry {
     let group = format!("cn={group},ou=groups,{BASE}");
     let attributes = [
@@ -24,7 +24,7 @@ pub(crate) fn person(uid: &str, password: &str, group: &str) -> MockEntry {
     MockEntry::new(&format!("uid={uid},{BASE}"), password, &attributes)
 }
 
-/// A server that requires logins everywhere and asks this directory.
+/// Starts a server that requires authentication everywhere and uses this LDAP directory.
 async fn server(directory: &MockDirectory) -> Door {
     server_with(directory, &[]).await
 }
@@ -86,7 +86,7 @@ async fn groups_there_give_roles_and_roles_here_give_rights() {
     let directory = MockDirectory::with(&[person("Ann", "one", "shop")]).await;
     let door = server(&directory).await;
     let admin = token(&door, "nacos").await;
-    // Nobody has the role yet. The settings name it.
+    // No user has the role yet; it is only named in the settings.
     let grant = "role=shop&resource=public:*:*&action=r";
     let granted = post(&door, "/nacos/v1/auth/permissions", grant, &admin).await;
     assert_eq!(granted.status, 200, "{granted:?}");
@@ -121,7 +121,7 @@ async fn groups_there_give_roles_and_roles_here_give_rights() {
         .await;
     assert_ne!(by_password.body["errorCode"], 403, "{by_password:?}");
 
-    // With the next login, the roles are those of the groups that she has then.
+    // On the next login, the roles are updated from the user's current groups.
     directory.change(|entries| entries[1] = person("Ann", "two", "ops"));
     let second = token_of(&door, "ANN", "two").await;
     let written = post(
@@ -184,7 +184,7 @@ async fn a_name_with_a_password_here_is_only_checked_here() {
     assert_eq!(log_in(&door, "Ann", "theirs").await.status, 403);
     assert_eq!(directory.asked(), asked, "their passwords never leave the server");
 
-    // `ann` is another name, but nobody may be taken for `Ann`.
+    // `ann` is a different name, but it must not be mistakable for `Ann`.
     let refused = log_in(&door, "ann", "theirs").await;
     assert!(
         refused.status == 403 && refused.body.contains("another user has the same name"),
@@ -197,7 +197,7 @@ async fn a_name_with_a_password_here_is_only_checked_here() {
         (&"ann".into(), Some(1))
     );
 
-    // An administrator says that they are the same person.
+    // An administrator links the two accounts.
     let link = put(
         &door,
         &format!("{USERS}/link"),
@@ -236,7 +236,7 @@ async fn unknown_and_locked_people_stay_outside() {
     }
     assert_eq!(users(&door, &admin).await.len(), 1);
     let ann = token_of(&door, "ann", "one").await;
-    // She is an administrator by her group, and yet not the last one.
+    // The user is an administrator through her group, but does not count as the last administrator.
     let lock = |locked: bool| format!("username=ann&locked={locked}");
     let locked = put(&door, &format!("{USERS}/lock"), &lock(true), &admin).await;
     assert_eq!(locked.status, 200, "{locked:?}");
@@ -253,7 +253,7 @@ async fn unknown_and_locked_people_stay_outside() {
     put(&door, &format!("{USERS}/lock"), &lock(false), &admin).await;
     assert_eq!(get(&door, CONFIG, &ann).await.status, 403);
     let ann = token_of(&door, "ann", "one").await;
-    // A password here would outlast the account of the company.
+    // A local password would outlive the external account.
     let own = put(
         &door,
         "/nacos/v1/auth/users",

@@ -1,4 +1,4 @@
-//! Sends the requests that were recorded with Java Nacos to servers in this process, and compares the answers.
+//! Replays the requests that were recorded against Java Nacos on in-process servers, and compares the responses.
 //!
 //! Goal: an SDK or tool that works with Nacos works with this server. Method: every recorded request of a suite is
 //! sent in the recorded order. *Lenient* agreement covers everything that a client would notice. It is required for
@@ -18,7 +18,7 @@ use self::diff::{Recorded, Rigour, diff};
 use self::known::{ADDED, EXTRA, KNOWN, SUPERSEDED};
 use self::replay::{Case, Pass};
 
-/// Recorded requests with their answers.
+/// Recorded requests with their responses.
 struct Suite {
     name: &'static str,
     /// Context path of the requests. The console of Nacos 3 has none.
@@ -100,7 +100,7 @@ async fn answers_of_v3_follow_newer_versions() {
     }
 }
 
-/// A server with its data folder.
+/// A server with its data directory.
 struct Node {
     server: rnacos::server::Server,
     _folder: tempfile::TempDir,
@@ -240,7 +240,7 @@ fn is_added(case: &Case, difference: &str) -> bool {
     is_v3 && extra_field(difference).is_some_and(|field| ADDED.iter().any(|(name, _)| *name == field))
 }
 
-/// The name of the field, if the difference is one that the recorded answer does not have.
+/// Returns the field name if the difference is a field that the recorded response does not have.
 fn extra_field(difference: &str) -> Option<&str> {
     difference.strip_suffix(" is extra")?.rsplit('/').next()
 }

@@ -1,8 +1,8 @@
-//! Every way in which the server copies a config keeps all that the config has beside its text.
+//! Every way in which the server copies a config preserves all its attributes.
 //!
-//! Goal: nobody loses the key of an encrypted config, or any other attribute. Method: a config with every attribute goes
-//! through each way of copying, and the copy is compared as a whole. [`every_attribute`] names each field of
-//! `Attributes`, so a new field does not compile here before it has a value.
+//! Goal: the data key of an encrypted config, or any other attribute, is never lost. Method: a config with every
+//! attribute goes through each way of copying, and the entire copy is compared. [`every_attribute`] lists each field of
+//! `Attributes`, so a new field causes a compile error here until it has a value.
 
 use std::net::SocketAddr;
 
@@ -89,7 +89,7 @@ impl Shop {
         shop
     }
 
-    /// The body of the answer.
+    /// Sends a request and returns the response body.
     async fn exchange(&self, request: http::Request<Full<Bytes>>) -> Bytes {
         let address: SocketAddr = self.server.http_address();
         let socket = TcpStream::connect(address).await.expect("the server accepts");
@@ -123,7 +123,7 @@ impl Shop {
             .await
     }
 
-    /// `data` of the answer. The API also reports refusals with status 200.
+    /// Returns the `data` field of the response. The API also reports rejections with status 200.
     async fn ask(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Value {
         data(path, &self.send(method, path, fields).await)
     }
@@ -214,14 +214,14 @@ fn name(namespace: &str) -> Vec<(&str, &str)> {
     ]
 }
 
-/// The attributes of an answer as form fields. A client sends them back as it has received them.
+/// Converts the attributes in a response to form fields. A client sends them back as it received them.
 fn fields(attributes: &Value) -> Vec<(&str, String)> {
     let attributes = attributes.as_object().expect("attributes").iter();
     let given = attributes.filter_map(|(name, text)| Some((name.as_str(), text.as_str()?.to_owned())));
     given.collect()
 }
 
-/// Nacos 3.3 tells a text that was given and is empty from one that was never given.
+/// Nacos 3.3 distinguishes an empty string from an unset value.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_text_is_a_value_in_copies_too() {
     let shop = Shop::open().await;

@@ -1,4 +1,4 @@
-//! Pages of other sites cannot write to a server without logins.
+//! Cross-site requests cannot write to a server that has authentication disabled.
 
 use support::door::Door;
 

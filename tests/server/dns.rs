@@ -1,4 +1,4 @@
-//! The DNS port of a running server. tests/suites/dns asks it with real resolvers.
+//! The DNS port of a running server. tests/suites/dns queries it with real resolvers.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -36,7 +36,7 @@ impl Port {
         ("RNACOS_DNS_PORT", &self.number)
     }
 
-    /// Asks over UDP, and repeats the question as a resolver does: a server under pressure drops it.
+    /// Sends a query over UDP, and retries as a resolver does, because an overloaded server drops queries.
     async fn ask(&self, name: &str) -> Message {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
         until("an answer over UDP", async || {
@@ -82,7 +82,7 @@ fn framed(message: &[u8]) -> Vec<u8> {
     [&(message.len() as u16).to_be_bytes(), message].concat()
 }
 
-/// The next answer on a connection; `None` if the server has closed it.
+/// Reads the next response on a connection; `None` if the server has closed it.
 async fn next(stream: &mut TcpStream) -> Option<Message> {
     let length = within("an answer over TCP", stream.read_u16()).await.ok()?;
     let mut bytes = vec![0; usize::from(length)];
@@ -250,7 +250,7 @@ async fn under_pressure_a_resolver_gets_all_its_answers() {
     const NAME: &str = "1-2-3-4.addr.nacos.";
     let port = Port::free();
     let door = Door::open(&[port.setting()]).await;
-    // The server runs on the thread of this test, so its timers are late.
+    // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
         loop {
             std::thread::sleep(Duration::from_millis(130));

@@ -1,4 +1,4 @@
-//! Webhooks, syntax rules and quotas: changes at the same time, and stored values that cannot be read.
+//! Webhooks, syntax rules and quotas: concurrent changes, and unreadable stored values.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 const HOOKS: &str = "/nacos/v3/console/rnacos/webhooks";
-/// It is off, so nothing is sent.
+/// A disabled webhook, so nothing is sent.
 const HOOK: &str = "url=http://receiver.invalid/&on=false";
 const QUOTA: &str = "/nacos/v3/admin/cs/capacity?namespaceId=public";
 
@@ -29,7 +29,7 @@ fn data(answer: Answer) -> Value {
     serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
 }
 
-/// Sends all requests at the same time.
+/// Sends all requests concurrently.
 async fn at_once(door: &Arc<Door>, method: &'static str, targets: Vec<String>) -> Vec<Value> {
     let mut requests = JoinSet::new();
     for target in targets {

@@ -60,7 +60,7 @@ async fn the_level_rises_with_the_last_member_and_the_old_version_cannot_come_ba
         restart(&mut cluster, id, NEW).await;
         has_level(&cluster, OLD).await;
     }
-    // A node can go back to the old version until the level is raised.
+    // A node can be downgraded to the old version until the level is raised.
     restart(&mut cluster, 2, OLD).await;
     restart(&mut cluster, 2, NEW).await;
     has_level(&cluster, OLD).await;

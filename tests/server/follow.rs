@@ -1,4 +1,4 @@
-//! Servers that follow another registry: a small Nacos from which applications move here, or another site.
+//! Servers that sync with another registry: a mock Nacos from which applications migrate, or another site.
 
 mod nacos;
 mod sites;
@@ -33,7 +33,7 @@ async fn open() -> Door {
 
 async fn follow(door: &Door, nacos: &Nacos) {
     let form = format!("url={}", nacos.url);
-    // The feature level rises a moment after the start.
+    // The feature level is raised shortly after startup.
     until("it follows", async || door.post(ROUTE, &form).await.status == 200).await;
 }
 
@@ -49,7 +49,7 @@ async fn config(door: &Door, group: &str, data_id: &str) -> Option<String> {
     (answer.status == 200).then_some(answer.body)
 }
 
-/// Ports and weights of the instances that subscribers see here.
+/// Ports and weights of the instances that local subscribers see.
 async fn seen(door: &Door, service: &str) -> Vec<(u64, f64)> {
     let target = format!("/nacos/v1/ns/instance/list?serviceName={service}");
     let body: Value = serde_json::from_str(&door.get(&target).await.body).unwrap_or_default();
@@ -72,7 +72,7 @@ async fn request(door: &Door, verb: &str, target: &str) {
     assert_eq!(answer.status, 200, "{verb} {target}: {}", answer.body);
 }
 
-/// Waits until the configs of both sides were compared once more, by a new one that is copied.
+/// Waits for one more config sync pass, by publishing a marker config and waiting until it is copied.
 async fn until_configs_are_compared(door: &Door, nacos: &Nacos, mark: &str) {
     nacos.publish("g", mark, mark);
     until("the configs are compared", async || {
@@ -81,7 +81,7 @@ async fn until_configs_are_compared(door: &Door, nacos: &Nacos, mark: &str) {
     .await;
 }
 
-/// The same for services.
+/// Waits for one more service sync pass, in the same way.
 async fn until_services_are_compared(door: &Door, nacos: &Nacos, mark: u16) {
     let service = format!("mark{mark}");
     nacos.connect(&service, "10.0.0.9", mark);
@@ -138,7 +138,7 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
     request(&door, "PUT", &format!("{ROUTE}?action=dismiss")).await;
     assert_eq!(status(&door).await["lost"], json!([]));
 
-    // A second cluster must not follow the same registry.
+    // A second cluster must not sync with the same registry.
     let other = open().await;
     let form = format!("url={}", nacos.url);
     until("the other cluster is refused", async || {
@@ -174,7 +174,8 @@ async fn applications_move_and_everybody_sees_them() {
     })
     .await;
 
-    // The first one moves. It registers the same here as there, so its subscribers see no difference.
+    // The first application migrates. It registers the same instance locally as it did remotely, so its subscribers see
+    // no difference.
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1&metadata=by%3Dapplication";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
     request(&door, "POST", register).await;
@@ -193,7 +194,7 @@ async fn applications_move_and_everybody_sees_them() {
     })
     .await;
 
-    // Silence removes nothing.
+    // An unavailable remote registry causes no removals.
     nacos.state().is_closed = true;
     nacos.disconnect("10.0.0.1", 2);
     until("the follower has asked several times", async || {
@@ -209,7 +210,7 @@ async fn applications_move_and_everybody_sees_them() {
     })
     .await;
 
-    // The application moves back. Nacos lists it twice until the copy is deleted.
+    // The application migrates back. Nacos lists it twice until the copy is deleted.
     nacos.connect("shop", "10.0.0.1", 1);
     until("the copy is deleted", async || {
         request(&door, "PUT", beat).await;
@@ -239,7 +240,7 @@ async fn applications_move_and_everybody_sees_them() {
     door.close().await;
 }
 
-/// A busy machine can only make the time longer, so one run within the limit shows that the server keeps it.
+/// A busy machine can only increase the duration, so one run within the limit shows that the server meets it.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_address_is_listed_twice_for_long() {
     let mut times = Vec::new();
@@ -249,7 +250,8 @@ async fn no_address_is_listed_twice_for_long() {
     }
 }
 
-/// Applications of many services move here and back while the small Nacos lists an address twice if two clients have it.
+/// Migrates the applications of many services and back, and returns the longest time for which the mock Nacos listed an
+/// address twice because two clients had registered it.
 async fn longest_double_listing() -> Duration {
     const SERVICES: u16 = 40;
     let nacos = Nacos::start();
@@ -316,7 +318,7 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
             seen(&door, "db").await == [(1, there)]
         })
         .await;
-        // After further comparisons, too.
+        // This still holds after more sync passes.
         for mark in [1, 2] {
             until_services_are_compared(&door, &nacos, mark + there as u16 * 10).await;
         }

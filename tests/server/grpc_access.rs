@@ -66,7 +66,7 @@ fn subscribe() -> SubscribeServiceRequest<'static> {
     }
 }
 
-/// Writes a line for each type of request, with `yes` or `-` (refused) for each user.
+/// Writes a line for each request type, with `yes` or `-` (rejected) for each user.
 macro_rules! lines {
     ($table:ident, $clients:ident, $($request:expr;)*) => {
         $(
@@ -86,8 +86,8 @@ fn name_of<M: proto::nacos::Message>(_: &M) -> &'static str {
     M::TYPE
 }
 
-/// The table is in a file, so that reviewers see changes of it. `REWRITE=1 cargo test --test server grpc_access` updates the
-/// file.
+/// The table is stored in a file, so that changes show up in review. `REWRITE=1 cargo test --test server grpc_access`
+/// updates the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
     let door = guarded().await;
@@ -203,7 +203,7 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
     let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.pushed()).await;
     assert!(waited.is_err(), "told of {}", waited.expect("a push").type_name());
 
-    // A waiting poll is refused at the moment at which it would report a change.
+    // A pending long poll is rejected at the moment when it would report a change.
     let token = user(&door, &admin, "poller", "dev:*:*", "r").await;
     let poll = format!(
         "POST /nacos/v1/cs/configs/listener?accessToken={token} HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 30000\r\n\
@@ -235,7 +235,7 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
     door.close().await;
 }
 
-/// At feature level 1 there are no users yet. Clients try another node, and keep their copies of configs.
+/// At feature level 1 there are no users yet. Clients try another node, and keep their cached configs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_knows_no_users_refuses_like_a_starting_one() {
     let settings = [
@@ -259,7 +259,7 @@ async fn a_node_that_knows_no_users_refuses_like_a_starting_one() {
     ];
     for answer in refused {
         assert_eq!(answer.body["errorCode"], 300, "{answer:?}");
-        // In an answer of its own type, 300 would say that there is no such config.
+        // In a config response type, error code 300 would mean that the config does not exist.
         let is_about_configs = answer.type_name.starts_with("Config");
         assert!(!is_about_configs, "{answer:?}");
     }

@@ -1,5 +1,5 @@
-//! Configs over gRPC, from a client's socket to the server's disk: answers, which SDKs parse strictly, and
-//! notifications. The JSON of an answer is compared as a whole, since even an additional field can matter.
+//! End-to-end tests of configs over gRPC: responses, which SDKs parse strictly, and notifications. The entire JSON of a
+//! response is compared, since even an additional field can matter.
 
 mod requests;
 
@@ -55,7 +55,7 @@ async fn what_is_published_is_read_at_once_in_the_shape_every_sdk_reads() {
     node.stop().await;
 }
 
-/// Clients since 3.3 send the MD5 of their content. Older ones would take a "not modified" answer for a failure.
+/// Clients since 3.3 send the MD5 of their content. Older clients would treat a "not modified" response as a failure.
 #[tokio::test]
 async fn what_a_client_has_is_not_sent_again() {
     let node = Node::start().await;
@@ -375,7 +375,7 @@ async fn changes_are_pushed_in_the_shape_every_sdk_reads_and_read_afterwards() {
     node.stop().await;
 }
 
-/// Several connections publish in quick succession. In the end the listener must have the last content.
+/// Several connections publish in quick succession. The listener must end up with the last content.
 #[tokio::test]
 async fn the_last_of_a_burst_reaches_every_listener() {
     let node = Node::start().await;
@@ -564,8 +564,8 @@ async fn what_a_connection_listened_to_goes_with_it() {
     node.stop().await;
 }
 
-/// The Rust SDK notices the end of its connection only when it sends a request. So the server notifies it of a config
-/// that it watches just before the connection is closed. Other clients get no such notification.
+/// The Rust SDK detects a closed connection only when it sends a request. So just before closing the connection, the
+/// server notifies it about a config that it watches. Other clients get no such notification.
 #[tokio::test]
 async fn who_does_not_notice_the_end_is_given_something_to_ask_for() {
     let node = Node::start().await;

@@ -1,6 +1,7 @@
-//! Who the client of a gRPC connection is, and what it is told of, while logins, rights and tokens change.
+//! The identity of a gRPC connection, and the notifications that it receives, while logins, permissions and tokens
+//! change.
 //!
-//! SDKs that wait for changes send nothing but health checks, without a login. The tests send them between all steps.
+//! SDKs that wait for changes send only health checks, without credentials. The tests send them between all steps.
 
 use std::time::Duration;
 use support::grpc_client as client;
@@ -21,7 +22,7 @@ use support::grpc_node::{Answer, Client};
 /// `errorCode` for a config that does not exist.
 const NOT_FOUND: i32 = 300;
 
-/// A client that behaves like an SDK with this login.
+/// A client that behaves like an SDK with a given token.
 struct App {
     client: Client,
     token: String,
@@ -45,7 +46,7 @@ impl App {
         answer
     }
 
-    /// Listens to configs of group `g`. Returns the names in the answer, or the error code.
+    /// Listens to configs of group `g`. Returns the names in the response, or the error code.
     async fn listen(&mut self, names: &[&str]) -> Result<Vec<String>, Value> {
         let answer = self.ask(&listen(names)).await;
         if answer.body["resultCode"] != 200 {
@@ -78,7 +79,7 @@ impl App {
         .await
     }
 
-    /// What the next push is about: the name of a config, or `service` with the number of its instances.
+    /// Returns the subject of the next push: the name of a config, or `service` with its instance count.
     async fn told(&mut self) -> String {
         let push = self.client.pushed().await;
         let text = subject(&push);
@@ -87,7 +88,8 @@ impl App {
         text
     }
 
-    /// Expects a notification of this config, and reads it. Otherwise a slow run would be reminded of it.
+    /// Expects a notification for this config, and reads the config. Without the read, a slow run would get a repeated
+    /// notification.
     async fn follows(&mut self, name: &str) {
         assert_eq!(self.told().await, name);
         self.read(name).await;
@@ -143,7 +145,7 @@ async fn delete(door: &Door, admin: &str, target: &str) {
 pub(crate) async fn reviewed(door: &Door, admin: &str) {
     static NUMBER: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
     let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-    // When the second client has lost its rights, the check in which the first one lost them is complete.
+    // Once the second client has lost its permissions, the check that revoked those of the first client is complete.
     for part in ["first", "second"] {
         let name = format!("{part}-{number}");
         let mut witness = App::new(door, &user(door, admin, &name, "dev:*:*", "r").await).await;
@@ -191,7 +193,7 @@ async fn requests_without_a_login_end_nothing() {
     let mut app = App::new(&door, &reader).await;
     assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
     assert_eq!(app.subscribe().await.body["resultCode"], 200);
-    // Neither a refused request without a login nor one with a wrong token says who the client is.
+    // A rejected request without a token or with an invalid token does not change the identity of the connection.
     for other in ["", "nonsense"] {
         let right = std::mem::replace(&mut app.token, other.to_owned());
         assert_eq!(app.read("a").await.body["errorCode"], 403);
@@ -229,7 +231,7 @@ async fn requiring_logins_ends_only_what_has_none() {
     told_of_both(&mut app).await;
     let waited = tokio::time::timeout(Duration::from_millis(500), anonymous.client.pushed()).await;
     assert!(waited.is_err(), "a client without a login is told of changes");
-    // As soon as it has a login, it is told of what it has missed.
+    // As soon as the client authenticates, it is notified of the changes that it missed.
     anonymous.token = reader;
     anonymous.read("other").await;
     told_of_both(&mut anonymous).await;
@@ -277,7 +279,8 @@ async fn a_forbidden_config_hides_no_other_and_is_told_once_it_is_allowed() {
     }
     let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
     let mut app = App::new(&door, &reader).await;
-    // A forbidden config in the answer would be read, refused, and asked for again at once.
+    // If the response listed a forbidden config, the client would read it, be rejected, and listen again in a busy
+    // loop.
     assert_eq!(app.listen(&["a", "b"]).await, Ok(vec!["a".to_owned()]));
     assert_eq!(app.listen(&["b"]).await, Err(403.into()));
     publish(&door, &admin, "b", "2").await;
@@ -312,7 +315,7 @@ async fn a_refused_subscription_is_served_once_it_is_allowed() {
     assert_eq!(app.subscribe().await.body["errorCode"], 403);
     grant(&door, &admin, "of-reader", "dev:g:*").await;
     assert_eq!(app.told().await, "service 1");
-    // A client whose token has ended subscribes, and another thread of the same SDK logs in again.
+    // A client with an invalid token subscribes, and another thread of the same SDK logs in again.
     let mut late = App::new(&door, "ended").await;
     assert_eq!(late.subscribe().await.body["errorCode"], 403);
     late.token = reader;
@@ -349,10 +352,10 @@ async fn a_pattern_shows_the_names_that_the_client_may_read() {
     door.close().await;
 }
 
-/// Secret of the tokens in the following test, base64.
+/// Token signing secret for the following test, in Base64.
 const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
 
-/// The same login with a token that expires in a moment.
+/// Returns a token for the same login that expires shortly.
 fn short(token: &str) -> String {
     let keys = TokenKeys::parse(SECRET).expect("a secret");
     let now = std::time::UNIX_EPOCH.elapsed().expect("a date").as_secs();
@@ -393,7 +396,7 @@ async fn an_expired_token_counts_on_the_connection_that_has_used_it() {
     let mut newcomer = App::new(&door, &stays).await;
     assert_eq!(newcomer.read("a").await.body["errorCode"], 403);
 
-    // A login that an administrator has ended counts no more.
+    // A login that an administrator has revoked is no longer accepted.
     let form = "username=changes&newPassword=another+long+one";
     let put = format!("PUT /nacos/v1/auth/users?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
     assert_eq!(door.raw(put).await.status, 200);

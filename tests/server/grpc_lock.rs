@@ -25,7 +25,7 @@ fn operation<'a>(
     }
 }
 
-/// `lockResult` of the answer, without the fencing token, whose value is not predictable.
+/// Returns `lockResult` of the response, without the fencing token, whose value is not predictable.
 async fn asked(client: &mut Client, request: &LockOperationRequest<'_>) -> Value {
     let mut answer = client.ask(request).await;
     assert_eq!(answer.type_name, "LockOperationResponse");

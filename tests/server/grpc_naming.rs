@@ -1,5 +1,4 @@
-//! Service discovery over gRPC, from a client's socket to the registry and to the sockets of subscribers: answers,
-//! which SDKs parse strictly, and pushes.
+//! End-to-end tests of service discovery over gRPC: responses, which SDKs parse strictly, and pushes to subscribers.
 
 mod requests;
 
@@ -165,8 +164,8 @@ async fn wrong_parameters_are_refused() {
     node.stop().await;
 }
 
-/// The server must not answer with an `ErrorResponse`: the client would take it for a broken connection, connect
-/// again, and register all its instances again.
+/// The server must not send an `ErrorResponse`: the client would treat it as a broken connection, reconnect, and
+/// register all its instances again.
 #[tokio::test]
 async fn what_is_refused_is_answered_in_the_type_that_was_asked_for() {
     let node = Node::start().await;
@@ -229,7 +228,7 @@ async fn subscribers_are_told_in_the_shape_every_sdk_reads_and_by_rising_stamps(
                 "instanceHeartBeatInterval": 5_000, "instanceHeartBeatTimeOut": 15_000,
                 "ipDeleteTimeout": 30_000, "instanceIdGenerator": "simple"}]}})
     );
-    // Every further subscription and every push has a new stamp.
+    // Each additional subscription and each push has a new timestamp.
     let again = subscriber.ask(&subscribe("shop", "")).await;
     assert!(stamp(&again.body) > last);
     last = stamp(&again.body);
@@ -264,7 +263,8 @@ async fn a_client_gets_the_fields_of_its_generation_of_nacos() {
     node.stop().await;
 }
 
-/// The Java and Rust SDKs ignore the answer when they subscribe again on a new connection, and the nginx module always does.
+/// The Java and Rust SDKs ignore the response when they resubscribe on a new connection, and the nginx module always
+/// ignores it.
 #[tokio::test]
 async fn what_some_sdks_do_not_look_at_is_pushed_to_them() {
     let node = Node::start().await;
@@ -297,7 +297,8 @@ async fn the_last_of_a_burst_reaches_every_subscriber() {
             publisher.ask(&batch("shop", &set)).await;
         }
     };
-    // The subscribers answer meanwhile, like SDKs. On a slow machine, the server would otherwise close their connections.
+    // The subscribers acknowledge concurrently, as SDKs do. On a slow machine, the server would otherwise close their
+    // connections.
     let all: Vec<i64> = (1..=200).collect();
     let told = subscribers.iter_mut().map(|subscriber| subscriber.told_of(&all));
     tokio::join!(burst, futures_util::future::join_all(told));
@@ -472,7 +473,7 @@ async fn who_reads_a_large_list_slowly_is_sent_it_once() {
     publisher.ask(&batch("shop", &all[1..])).await;
     slow.ask(&subscribe("shop", "")).await;
     publisher.ask(&batch("shop", &all)).await;
-    // The client stays silent for longer than the server waits for an acknowledgement.
+    // The client stays unresponsive for longer than the server waits for an acknowledgement.
     tokio::time::sleep(WITHOUT_READING).await;
     assert_eq!(ports(&slow.told().await).len(), all.len());
     let again = tokio::time::timeout(WITHOUT_READING / 4, slow.told()).await;

@@ -1,4 +1,4 @@
-//! Requests over HTTP with real sockets: which are accepted, which are refused with which text, and that refused ones
+//! HTTP requests over real sockets: which are accepted, which are rejected with which message, and that rejected ones
 //! change nothing.
 
 use std::sync::Arc;
@@ -206,7 +206,7 @@ async fn multipart_forms_are_forms_on_every_route() {
     door.close().await;
 }
 
-/// These requests are refused before a handler is called.
+/// These requests are rejected before a handler is called.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_no_request_is_refused_in_words() {
     let door = Door::open(&[]).await;
@@ -238,7 +238,7 @@ async fn what_is_no_request_is_refused_in_words() {
         assert!(answer.body.contains(word), "{status}: {:?}", answer.body);
         assert_eq!(answer.header("connection"), Some("close"));
     }
-    // A content that looks like such an answer must be returned unchanged.
+    // Config content that looks like such a response must be returned unchanged.
     let content = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
     let encoded = content.replace(' ', "%20").replace("\r\n", "%0D%0A");
     assert_eq!(
@@ -393,7 +393,7 @@ async fn health_state_and_metrics_tell_of_a_working_node() {
     silent.close().await;
 }
 
-/// Every route answers invalid input with an error of its own instead of a panic, and changes nothing.
+/// Every route responds to invalid input with a proper error instead of a panic, and changes nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_survives_nonsense() {
     let door = Door::open(&[]).await;
@@ -425,7 +425,7 @@ async fn every_route_survives_nonsense() {
     door.close().await;
 }
 
-/// When the server stops, it answers requests in progress and closes idle connections.
+/// On shutdown, the server completes in-flight requests and closes idle connections.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stop_closes_idle_connections_and_lets_requests_end() {
     let door = Door::open(&[]).await;
@@ -446,7 +446,7 @@ async fn connections_beyond_the_bound_are_refused_politely() {
     let door = Door::open(&[("RNACOS_HTTP_CONNECTIONS_MAX", "2")]).await;
     let mut held = Vec::new();
     for _ in 0..2 {
-        // The connection that asked whether the server is ready may still count.
+        // The connection of the readiness check may still be counted.
         let served = until("a connection is served", async || {
             let (mut socket, mut status) = (TcpStream::connect(door.address()).await.unwrap(), [0; 12]);
             let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
@@ -462,7 +462,7 @@ async fn connections_beyond_the_bound_are_refused_politely() {
     door.close().await;
 }
 
-/// Lists of everything go on where they were when configs are deleted meanwhile.
+/// Full listings resume at the right position when configs are deleted concurrently.
 #[tokio::test(flavor = "multi_thread")]
 async fn exports_miss_no_config_while_others_are_deleted() {
     let door = Arc::new(Door::open(&[]).await);
@@ -538,7 +538,7 @@ async fn lists_may_be_sent_as_repeated_parameters() {
     door.close().await;
 }
 
-/// Tools that back up or copy everything ask for one page of any size. A short answer would lose the rest.
+/// Backup and copy tools request a single page of arbitrary size. A truncated response would lose the rest.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_has_as_many_items_as_asked_for() {
     const COUNT: usize = 1_001;
@@ -546,7 +546,7 @@ async fn a_page_has_as_many_items_as_asked_for() {
     let make = |id: usize| {
         let door = Arc::clone(&door);
         async move {
-            // All contents together do not fit into an answer that is sent as a whole.
+            // The total content is too large for a response that is sent in one piece.
             let form = format!("dataId=d{id}&group=g&content={}", "x".repeat(1_200));
             assert_eq!(door.post(CONFIGS, &form).await.body, "true");
             let form = format!("serviceName=s{id}&groupName=g&ip=10.0.0.1&port=1");

@@ -72,7 +72,7 @@ async fn an_instance_comes_beats_and_goes() {
     door.close().await;
 }
 
-/// A beat finds its instance by the address, even if it names another cluster than the registration.
+/// A heartbeat finds its instance by address, even if it specifies a different cluster than the registration.
 #[tokio::test(flavor = "multi_thread")]
 async fn beats_need_not_name_the_cluster() {
     let door = open().await;
@@ -92,7 +92,7 @@ async fn beats_need_not_name_the_cluster() {
     assert_eq!((all.len(), &all[0]["clusterName"]), (1, &json!("c1")));
     let gone = send(&door, "DELETE", &format!("{INSTANCE}?{place}"), "").await;
     assert_eq!(gone.body, "ok");
-    // A beat that was already on its way.
+    // A heartbeat that was already in flight.
     assert_eq!(beat(full).await, 10_200);
     assert_eq!(beat(place).await, 20_404);
     assert!(hosts(&door, "serviceName=s").await.is_empty());
@@ -184,7 +184,7 @@ async fn disabled_instances_are_kept_from_readers() {
     door.close().await;
 }
 
-/// In a service an address has only one instance. Its kind is that of the service: ephemeral or persistent.
+/// An address has only one instance in a service. Its kind is that of the service: ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_goes_need_not_name_cluster_and_kind() {
     let door = open().await;
@@ -246,9 +246,9 @@ async fn datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
     (outer, inner, from)
 }
 
-/// A Java SDK 1.4 lists a service and gives its UDP port. It is then notified of further instances, at first without
-/// compression, and with compression when the list is longer. Acknowledged notifications are counted. Clients that
-/// only claim to be subscribed get none.
+/// A Java SDK 1.4 lists a service and provides its UDP port. It is then notified of additional instances, uncompressed
+/// at first, and compressed when the list is longer. Acknowledged notifications are counted. Clients that only claim to
+/// be subscribed get none.
 #[tokio::test(flavor = "multi_thread")]
 async fn sdks_of_1x_are_told_over_udp() {
     let door = open().await;
@@ -310,7 +310,7 @@ async fn sdks_of_1x_are_told_over_udp() {
     door.close().await;
 }
 
-/// Switches of operators take effect and can be reset.
+/// Operator switches take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_have_their_effect() {
     let door = open().await;
@@ -420,8 +420,8 @@ async fn who_publishes_and_who_listens_is_told_by_client() {
     door.close().await;
 }
 
-/// If an instance requests a generated id, it gets a number that stays the same in all answers and after further
-/// registrations. Otherwise the id contains its address.
+/// If an instance requests a generated ID, it gets a number that is stable across responses and re-registrations.
+/// Otherwise the ID contains its address.
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_are_made_as_instances_wish() {
     let door = open().await;
@@ -446,7 +446,7 @@ async fn ids_are_made_as_instances_wish() {
     door.close().await;
 }
 
-/// A request that names the wrong kind of instance changes nothing.
+/// A request that specifies the wrong kind of instance (ephemeral or persistent) changes nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn kinds_are_not_mixed_up() {
     let door = open().await;
@@ -475,7 +475,7 @@ async fn kinds_are_not_mixed_up() {
     assert_eq!(hosts(&door, "serviceName=p").await[0]["weight"], 1.0);
     let empty = door.post(INSTANCE, "serviceName=g@@&ip=a&port=1").await;
     assert_eq!(empty.status, 400, "{empty:?}");
-    // Numbers may be given as text.
+    // Numbers may be given as strings.
     let chosen = r#"[{"ip":"a","port":"1"}]"#;
     let batch = format!("{INSTANCE}/metadata/batch?serviceName=e&metadata=k=v&instances={chosen}");
     let answer = send(&door, "PUT", &batch.replace('"', "%22"), "").await;

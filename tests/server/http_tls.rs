@@ -1,5 +1,5 @@
-//! Both ports accept TLS and plain text. If configured, they require certificates of clients. The end of a certificate is
-//! announced, and a renewed one is used without a restart.
+//! Both ports accept TLS and plaintext. If configured, they require client certificates. Certificate expiry is reported
+//! in advance, and a renewed certificate is used without a restart.
 
 use std::io;
 use std::net::SocketAddr;
@@ -30,7 +30,7 @@ fn certificate(name: &str) -> CertificateDer<'static> {
     CertificateDer::from_pem_file(fixture(&format!("{name}.cert.pem"))).expect("a certificate")
 }
 
-/// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the answer.
+/// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the response.
 async fn ask(door: &Door, own: Option<&str>) -> io::Result<String> {
     let mut stream = connect(door.address(), "localhost", certificate("first"), own).await?;
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
@@ -100,7 +100,7 @@ async fn clients_show_a_certificate_if_it_is_asked_for() {
     door.close().await;
 }
 
-/// Sends a request to the gRPC port that needs no registration, and returns the status of the answer.
+/// Sends a request that needs no registration to the gRPC port, and returns the status of the response.
 async fn call(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
     let (client, connection) = h2::client::handshake(stream).await?;
     let connection = tokio::task::spawn(connection);
@@ -218,7 +218,7 @@ async fn the_end_of_each_certificate_is_announced() {
     }
 }
 
-/// Sends a request on an open connection, and reads the whole answer.
+/// Sends a request on an open connection, and reads the complete response.
 async fn live(open: &mut TlsStream<TcpStream>) {
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
     open.write_all(request)

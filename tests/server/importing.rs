@@ -1,4 +1,4 @@
-//! Imports that the server carries out for the web console. The source is a second server of the test.
+//! Imports that the server runs for the web console. The source is a second test server.
 
 use std::fs;
 use std::process::Command;
@@ -42,7 +42,7 @@ async fn ended(door: &Door) -> Value {
     .await
 }
 
-/// Runs an import to its end.
+/// Runs an import to completion.
 async fn import(door: &Door, form: &str) -> Value {
     let begun = door.post(JOB, form).await;
     assert_eq!(begun.status, 200, "{}", begun.body);
@@ -129,7 +129,7 @@ async fn the_console_takes_over_what_another_registry_holds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_report_says_that_no_registry_answers() {
     let door = target().await;
-    // The port is taken, but nobody listens there.
+    // The port is bound, but not listening.
     let taken = TcpSocket::new_v4().expect("a socket");
     taken.bind(([127, 0, 0, 1], 0).into()).expect("a port");
     let from = format!(
@@ -146,7 +146,7 @@ async fn a_report_says_that_no_registry_answers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_import_runs_at_a_time_and_can_be_cancelled() {
     let door = target().await;
-    // It accepts connections and never answers.
+    // This source accepts connections and never responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
         "from=nacos&url=http://{}",
@@ -168,7 +168,7 @@ async fn one_import_runs_at_a_time_and_can_be_cancelled() {
         .await;
     assert_eq!(cancelled.status, 200, "{}", cancelled.body);
     assert_eq!(ended(&door).await["state"], "cancelled");
-    // The next one may begin, and the server stops while it runs.
+    // The next import can start, and the server stops while it is running.
     assert_eq!(door.post(JOB, &from).await.status, 200);
     door.close().await;
 }
@@ -229,7 +229,7 @@ async fn a_transfer_file_is_uploaded() {
         ended(&door).await
     };
     let done = upload(&file).await;
-    // No client of Nacos could ask for this name.
+    // No Nacos client could request this name.
     assert_eq!(
         with(&done, "refused"),
         ["config public/DEFAULT_GROUP/中文.yaml"],

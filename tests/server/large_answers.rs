@@ -1,4 +1,4 @@
-//! Large lists and configs: clients that offer gzip get the same as those that do not, in fewer bytes.
+//! Large lists and configs: clients that accept gzip get the same data as other clients, in fewer bytes.
 
 use std::io::Read as _;
 
@@ -16,7 +16,7 @@ use support::grpc_client::{self, Client};
 use support::grpc_node;
 use support::wait::{until, within};
 
-/// What the Python SDK sends.
+/// The accepted encodings that the Python SDK sends.
 const OFFER: &str = "identity, deflate, gzip";
 
 /// A registered client that sends `grpc-accept-encoding`.
@@ -27,7 +27,7 @@ struct Reader {
     _stream: SendStream<Bytes>,
 }
 
-/// The messages of an answer or of the stream.
+/// The messages of a response or of the stream.
 struct Messages {
     body: RecvStream,
     decoder: FrameDecoder,

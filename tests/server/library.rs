@@ -1,6 +1,6 @@
-//! Programs that start a server in their own process, each written against the library of a released version.
+//! Programs that embed a server, each written against the library API of a released version.
 //!
-//! They stand for programs of users. If one no longer compiles, mend the library, not the program.
+//! They represent user programs. If one no longer compiles, fix the library, not the program.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use support::wait::PATIENCE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// Sends a request for one config, and returns the body of the answer.
+/// Sends a request for one config, and returns the response body.
 async fn ask(at: SocketAddr, method: &str, more: &str) -> String {
     let request = format!(
         "{method} /nacos/v1/cs/configs?dataId=d&group=g{more} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -93,7 +93,7 @@ mod version_0_2 {
 
     use super::{on_free_ports, publish_and_read};
 
-    // These read or change the whole process, so only their signatures are checked here.
+    // These read or change process-wide state, so only their signatures are checked here.
     const _: fn() -> Result<Invocation, Refusal> = settings::from_process;
     const _: fn(&str, LogFormat) -> Result<telemetry::Guard, String> = telemetry::start;
 
@@ -141,7 +141,7 @@ mod version_0_2 {
     }
 }
 
-/// The library of this version had no settings, so programs took them from the crate `engine`.
+/// The library of this version did not export the settings, so programs imported them from the `engine` crate.
 mod version_0_3 {
     use std::collections::BTreeMap;
 

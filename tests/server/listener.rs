@@ -89,7 +89,7 @@ async fn variants_wake_those_who_see_them() {
     );
     assert_eq!(tag.await.unwrap(), "a|g;");
 
-    // Clients that see another variant are not notified of a change of the formal version.
+    // Clients that get a gray version are not notified of a change to the stable version.
     let beta = chosen.poll_aside(&entry("a", "beta"));
     client.until_waiting(2).await;
     client.publish("", "a", "2").await;
@@ -128,8 +128,8 @@ async fn thousands_of_configs_in_one_request() {
     node.stop().await;
 }
 
-/// Several writers publish as fast as they can. Clients poll and read in a loop, like SDKs. In the end they must have
-/// the last content, and none may go without a notification for the duration of a poll.
+/// Several writers publish as fast as they can. Clients poll and read in a loop, like SDKs. They must end up with the
+/// last content, and none may go without a notification for the duration of a poll.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_update_is_lost_under_concurrent_publishes() {
     let node = Node::start(&[]).await;
@@ -270,8 +270,8 @@ async fn what_cannot_be_read_is_told_and_headers_decide_how_long_it_takes() {
     node.stop().await;
 }
 
-/// Three nodes: a write through another node ends a poll on a follower. Then the follower is disconnected and falls
-/// behind. When a client then polls with a newer content, the follower must not report its older content as a change.
+/// Three nodes: a write through another node ends a poll on a follower. Then the follower is partitioned and falls
+/// behind. When a client then polls with newer content, the follower must not report its stale content as a change.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_lags_does_not_tell_older_as_new() {
     let first = Node::start(&[]).await;

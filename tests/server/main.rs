@@ -1,7 +1,7 @@
-//! Tests of servers that run within the test program: each protocol, access, metrics, and nodes that work together.
+//! Tests of in-process servers: each protocol, access control, metrics, and multi-node clusters.
 //!
-//! They share a program, because linking one takes longer than compiling most of the tests. What sets something for a
-//! whole process needs a program of its own in Cargo.toml.
+//! They share one test binary, because linking takes longer than compiling most of the tests. A test that changes
+//! process-wide state needs its own binary in Cargo.toml.
 
 mod access;
 mod addresses;

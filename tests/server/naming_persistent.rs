@@ -1,5 +1,5 @@
-//! Persistent instances in a whole server: log, registry, health checks and restart. The tests wait for states, never
-//! for fixed times.
+//! Persistent instances in a complete server: log, registry, health checks and restart. The tests wait for states,
+//! never for fixed times.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -95,7 +95,7 @@ async fn shows(server: &Server, wanted: &[(u64, f64, bool)]) {
     .await;
 }
 
-/// A port on which nobody listens. No other process can use it as long as the socket exists.
+/// A port that is bound but not listening. No other process can use it as long as the socket exists.
 fn closed_port() -> (TcpSocket, u16) {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket
@@ -109,7 +109,7 @@ fn closed_port() -> (TcpSocket, u16) {
 async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = start(&folder).await;
-    // First without health checks: the registered health is shown at once and does not change.
+    // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
         check_port: 80,
         use_instance_port: true,
@@ -181,12 +181,12 @@ async fn persistent_instances_need_no_clients_to_come_back() {
     let server = start(&folder).await;
     assert_eq!(propose(&server, put(80, true)).await, Outcome::NamingDone);
     assert!(server.stop().await);
-    // If this file is damaged, the node must assume that it had clients before.
+    // If this file is corrupt, the node must assume that it had clients before.
     std::fs::write(folder.path().join("naming"), "damaged").expect("it is written");
     let server = start(&folder).await;
     let http = server.http_address();
     assert_eq!(list_of(http, "somebody-elses").await, None);
-    // The answer comes once the node is the leader. Waiting for clients takes much longer.
+    // The response arrives once the node is the leader. Waiting for clients would take much longer.
     let begun = std::time::Instant::now();
     let first = until("an answer", async || listed(http).await).await;
     assert!(begun.elapsed().as_secs() < 10, "it has waited for clients");

@@ -1,4 +1,4 @@
-//! One client does not take the others down: pressure, limits, connections, and the restart of a proxy.
+//! One client cannot starve the others: load pressure, rate limits, connections, and the restart of a proxy.
 //!
 //! Most tests delay requests with a limit, because that needs no load.
 
@@ -23,14 +23,14 @@ const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
-/// A connection from the loopback address with this last number.
+/// Connects from the loopback address with this last octet.
 async fn connect(last: u8, to: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, last], 0).into()).expect("an address");
     socket.connect(to).await.expect("a connection")
 }
 
-/// `line` is a method and a target.
+/// Sends a request. `line` is a method and a target.
 async fn ask(socket: &mut TcpStream, line: &str) -> Answer {
     let request = format!("{line} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     socket.write_all(request.as_bytes()).await.expect("a request");
@@ -63,7 +63,7 @@ async fn delayed(server: &Door, reason: &str) -> u64 {
     .await
 }
 
-/// Why `rnacos clients` says that an address is delayed.
+/// The reason that `rnacos clients` reports for delaying an address.
 async fn delayed_by(server: &Door, address: &str) -> Value {
     let busiest = data(&server.get("/nacos/v3/console/rnacos/clients/busiest").await);
     let mut clients = busiest["clients"].as_array().expect("a list").iter();
@@ -104,7 +104,7 @@ async fn listed(server: &Door, service: &str) -> usize {
     list["hosts"].as_array().expect("a list").len()
 }
 
-/// Sends all requests before it reads an answer. Returns the type and the error code of each answer.
+/// Sends all requests before reading any response. Returns the type and the error code of each response.
 async fn all_at_once(client: &mut Client, frames: impl IntoIterator<Item = Bytes>) -> Vec<(String, i64)> {
     let mut responses = Vec::new();
     for frame in frames {
@@ -128,7 +128,8 @@ async fn all_at_once(client: &mut Client, frames: impl IntoIterator<Item = Bytes
     within("the answers", join_all(answers)).await
 }
 
-/// A server that allows 127.0.0.2 four writes a second, a client there, and the registrations that use up its burst.
+/// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and the registrations
+/// that use up its burst.
 async fn with_few_writes() -> (Door, (Client, Stream), Vec<Bytes>) {
     let server = Door::open(&[OPEN]).await;
     data(&server.post(LIMITS, "address=127.0.0.2&writes=4").await);
@@ -159,7 +160,7 @@ async fn delayed_publishes_keep_their_order_and_refused_ones_are_not_made() {
         "{answers:?}"
     );
     assert!(answers.iter().any(|(_, code)| *code == 503), "{answers:?}");
-    // On a slow machine a publish may be late. It is then unknown whether it was made.
+    // On a slow machine a publish may time out. It is then unknown whether it was applied.
     let last_made = answers.iter().rposition(|(_, code)| *code == 0);
     let stored: Option<usize> = server.get(CONFIG).await.body.parse().ok();
     assert!(stored >= last_made, "{stored:?} of {answers:?}");
@@ -306,8 +307,8 @@ async fn limits_need_feature_level_4() {
     server.close().await;
 }
 
-/// The test blocks the one thread of its server again and again, which is pressure on any machine. Searches then take long,
-/// and so cost much.
+/// The test repeatedly blocks the only thread of its server, which creates pressure on any machine. Searches then take
+/// long, and so have a high cost.
 #[tokio::test]
 async fn under_pressure_a_flood_is_delayed_only_when_somebody_else_needs_the_node() {
     const SEARCH: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
@@ -384,7 +385,7 @@ async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherw
     let mut clients = join_all((1..=62).map(|port| registered(2, port))).await;
     let (direct, _stream) = registered(3, 100).await;
 
-    // A single application that dies leaves the list, also behind the proxy.
+    // A single application that dies is removed from the list, even behind the proxy.
     clients.pop().expect("a client").0.driver.abort();
     direct.driver.abort();
     until("both have gone", async || listed(&server, "s").await == 61).await;
@@ -410,7 +411,7 @@ async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherw
     server.close().await;
 }
 
-/// The only worker is blocked until the urgent work has answered, so only the spare thread can have run it.
+/// The only worker is blocked until the urgent work has responded, so only the spare thread can have run it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn urgent_work_goes_on_while_the_workers_are_taken() {
     let (begin, begun) = tokio::sync::oneshot::channel();

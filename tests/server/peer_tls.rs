@@ -1,5 +1,5 @@
-//! Nodes use TLS with each other, and plain text with nodes that have no certificate yet. Neither the certificates of
-//! clients nor a failed renewal separates them.
+//! Nodes use TLS with each other, and plaintext with nodes that have no certificate yet. Neither client certificate
+//! settings nor a failed renewal partitions the cluster.
 
 use std::sync::Arc;
 use support::ports;
@@ -17,7 +17,7 @@ const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
 struct Node {
     id: &'static str,
     folder: Arc<TempDir>,
-    /// HTTP port and gRPC port, which stay the same when it is started again.
+    /// HTTP port and gRPC port, which stay the same across restarts.
     ports: [String; 2],
     join: Option<String>,
 }
@@ -64,7 +64,7 @@ impl Node {
     }
 }
 
-/// A new certificate in a folder of its own.
+/// Creates a certificate in its own directory.
 fn certificate(order: Order<'_>) -> (TempDir, Files) {
     let folder = tempfile::tempdir().expect("a folder");
     let files = Files::in_folder(folder.path(), "node");
@@ -99,7 +99,7 @@ async fn shows(door: &Door, sample: &str) {
     .await;
 }
 
-/// Whether the state of the members, as the console shows it, has this text.
+/// Whether the member status, as the console shows it, contains this text.
 async fn is_told(door: &Door, text: &str) -> bool {
     let members = door.get("/nacos/v3/console/rnacos/members").await;
     assert_eq!(members.status, 200, "{}", members.body);
@@ -145,7 +145,7 @@ async fn certificates_are_brought_in_node_by_node() {
     without.close().await;
 }
 
-/// Whatever the certificates of the nodes are, an authority for those of clients does not separate them.
+/// Regardless of the node certificates, a CA certificate for clients does not partition the cluster.
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_for_the_certificates_of_clients_do_not_apply_to_nodes() {
     let authority = Authority::new("clients");
@@ -186,7 +186,7 @@ async fn rules_for_the_certificates_of_clients_do_not_apply_to_nodes() {
     }
 }
 
-/// Certificate and key on the disk no longer fit. The nodes find each other again, after a restart of either.
+/// The certificate and key on disk no longer match. The nodes reconnect after a restart of either one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_renewal_does_not_separate_nodes() {
     let (_folder, files) = certificate(Order::default());
@@ -234,7 +234,7 @@ async fn the_first_start_needs_usable_files() {
     }
 }
 
-/// The token is replaced node by node, in either order, and nobody is cut off.
+/// The token is replaced node by node, in either order, and no node is disconnected.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cluster_token_is_replaced_node_by_node() {
     let (old, new) = ("the-old-secret", "the-new-secret");

@@ -1,5 +1,4 @@
-//! Queries by which the console and the command line show the effects of a change in advance, and changes of many
-//! instances at once.
+//! Queries that the console and the CLI use to preview the effects of a change, and bulk changes of instances.
 
 use support::grpc_client::{Client, Stream, setup};
 use support::wait::until;
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 use support::accounts;
 use support::door::Door;
 
-/// Repeats a query until the new node's registry answers.
+/// Retries a query until the new node's registry responds.
 async fn ask(door: &Door, target: &str) -> Value {
     let answer = until(target, async || {
         Some(door.get(target).await).filter(|answer| answer.status != 503)
@@ -144,7 +143,7 @@ async fn all_stages_of_a_config_stand_side_by_side() {
     door.close().await;
 }
 
-/// Connects an application like an SDK. It offers one service and calls another one.
+/// Connects an application like an SDK. It provides one service and calls another.
 async fn application(door: &Door, ip: &str, offered: &str, called: &str) -> (Client, Stream) {
     let (mut client, stream) = Client::introduced(door.grpc_address(), &setup(), ip).await;
     let instance = Instance {
@@ -254,7 +253,7 @@ async fn a_config_that_may_not_be_read_is_not_missing() {
     let rows: Value = rows
         .map(|row| json!([row["dataId"], row["state"], row["unreadable"]]))
         .collect();
-    // The answer does not tell that `prod` has "both" and lacks "one".
+    // The response does not reveal that `prod` has "both" and does not have "one".
     assert_eq!(
         rows,
         json!([
@@ -317,7 +316,7 @@ async fn a_variant_tells_beforehand_whom_it_reaches() {
         (found["listening"].clone(), found["reached"].clone())
     };
     let (_, ()) = tokio::join!(door.raw(poll), async {
-        // The poll of the client needs a moment until it listens.
+        // The client's long poll takes a moment to register.
         until("it listens", async || {
             reach("grayType=tag&grayRuleExp=canary").await.0 == 1
         })
@@ -355,7 +354,7 @@ async fn a_machine_is_taken_out_for_a_time_and_comes_back_by_itself() {
                 .finish()
         }
     );
-    // A new node is at the first feature level for a moment, and refuses this change until then.
+    // A new node is briefly at the first feature level, and rejects this change until the level is raised.
     let answer = until("the feature level", async || {
         Some(door.raw(&put).await).filter(|answer| answer.status != 503)
     })
@@ -578,12 +577,12 @@ async fn thousands_of_configs_are_exported_by_a_form_and_rows_count_variants() {
     let variants: Vec<_> = rows.iter().map(|row| row["variants"].clone()).collect();
     assert_eq!(variants, [1, 0]);
     let id = rows[0]["id"].as_str().expect("an id");
-    // As long as for 10,000 configs.
+    // The ID list is as long as one for 10,000 configs.
     let ids = format!("ids={id}{}", ",999999999".repeat(10_000));
     let answer = door.post("/nacos/v3/console/cs/config/export2", &ids).await;
     assert_eq!(answer.status, 200);
     assert!(answer.body.starts_with("PK"), "a zip file");
-    // The file has no place for namespaces.
+    // The export format cannot represent namespaces.
     publish(&door, "prod", "a", "1").await;
     let found = ask(&door, "/nacos/v3/console/rnacos/configs?name=a").await;
     let rows = found["pageItems"].as_array().expect("a page").iter();

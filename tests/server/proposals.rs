@@ -1,4 +1,4 @@
-//! Proposals and their rules, as people use them over HTTP.
+//! Proposals and approval rules over HTTP.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const ONE_APPROVAL: &str = "rules=%5B%7B%22approvals%22%3A1%7D%5D";
 struct Client<'a>(&'a Door, String);
 
 impl Client<'_> {
-    /// The data of the answer, or the whole body of a refusal.
+    /// Returns the `data` field of the response, or the entire body of a rejection.
     async fn ask(&self, verb: &str, target: &str, body: &str) -> Result<Value, String> {
         let request = format!(
             "{verb} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {}\r\ncontent-type: application/json\r\n\
@@ -36,7 +36,7 @@ impl Client<'_> {
         self.ask(verb, target, "").await.expect(target)
     }
 
-    /// Proposes a text for `a.yaml`, to be published after some milliseconds.
+    /// Proposes content for `a.yaml`, optionally scheduled `after_ms` milliseconds from now.
     async fn propose(&self, content: &str, after_ms: Option<i64>) -> Result<Value, String> {
         let change = json!({"groupName": "g", "dataId": "a.yaml", "content": content});
         let body = json!({"changes": [change], "atMs": after_ms.map(|ms| clock::wall_ms() + ms)});
@@ -52,7 +52,7 @@ impl Client<'_> {
         .await
     }
 
-    /// Waits until a proposal is as wanted.
+    /// Waits until a proposal satisfies `is_wanted`.
     async fn until(&self, id: &Value, is_wanted: impl Fn(&Value) -> bool) {
         let look = async {
             while !is_wanted(&self.done("GET", &format!("{PROPOSALS}?id={id}")).await[0]) {
@@ -189,7 +189,7 @@ async fn only_an_account_that_is_gone_loses_its_approval() {
     for approver in &approvers {
         approver.decide("approve", &id).await.expect("an approval");
     }
-    // Ann has another name now, Bob types a wrong password, and Cat has left.
+    // Ann has been renamed, Bob enters a wrong password, and Cat has left.
     directory.change(|entries| {
         entries.retain(|entry| !entry.dn.starts_with("uid=cat"));
         let values = entries.iter_mut().flat_map(|entry| &mut entry.attributes);

@@ -1,4 +1,5 @@
-//! Registrations and subscriptions that were refused for a temporary reason take effect without another request.
+//! Registrations and subscriptions that were rejected for a temporary reason take effect later, without another
+//! request.
 
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::Value;
@@ -9,7 +10,7 @@ use support::wait::until;
 
 const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
 
-/// A server that refuses all requests for now, and a client that calls itself the Go SDK.
+/// Returns a server that temporarily rejects all requests, and a client that identifies itself as the Go SDK.
 async fn refusing() -> (Door, Client) {
     let server = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let client = Client::at(server.grpc_address()).await;
@@ -100,7 +101,7 @@ async fn a_repeated_request_that_waits_does_not_make_the_node_full() {
             value.expect("the metric").trim().parse().expect("a number")
         };
         assert!(value("rnacos_grpc_requests_in_flight ") <= 1);
-        // One refusal each for the check of the limit, the request, and its repetition.
+        // One rejection each for the check of the limit, the request, and its retry.
         value("rnacos_requests_shed_total{reason=\"limit\"} ") >= 3
     })
     .await;

@@ -1,4 +1,4 @@
-//! The list of refused clients names who is refused, and why.
+//! The list of rejected clients shows which clients are rejected, and why.
 
 use serde_json::Value;
 use support::accounts::{guarded, token, user};
@@ -18,7 +18,7 @@ async fn a_locked_user_is_listed_by_name() {
         ))
         .await;
     assert_eq!(locked.status, 200, "{}", locked.body);
-    // SDKs know this text, and log in again.
+    // SDKs recognize this message and log in again.
     assert!(door.get(&read).await.body.contains("token expired!"));
 
     let listed = door

@@ -1,4 +1,4 @@
-//! The route for releases: dry runs, proposals, emergencies, and taking a release back.
+//! The release API: dry runs, proposals, emergencies, and reverts.
 
 mod activity;
 mod ai;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use support::accounts::{guarded, post, token, user};
 use support::door::Door;
 
-/// A server that requires logins, with the namespaces `test` and `prod`.
+/// A server that requires authentication, with the namespaces `test` and `prod`.
 struct Site {
     door: Door,
     admin: String,
@@ -49,7 +49,7 @@ impl Site {
         (answer.status, body["data"].take())
     }
 
-    /// The data in the answer to the administrator.
+    /// Sends a request as the administrator, and returns the `data` field of the response.
     async fn ask(&self, verb: &str, path: &str, query: &str) -> Value {
         let (status, data) = self.send(&self.admin, verb, &format!("{path}?{query}"), "").await;
         assert!([200, 404].contains(&status), "{verb} {path}?{query}: {data}");
@@ -67,7 +67,7 @@ impl Site {
         data
     }
 
-    /// What clients can read of a config: text and attributes, and its variants.
+    /// Returns a config as clients can read it: content, attributes and gray versions.
     async fn config(&self, namespace: &str, name: &str) -> Value {
         let query = format!("namespaceId={namespace}&groupName=g&dataId={name}");
         let formal = self.ask("GET", "/v3/admin/cs/config", &query).await;
@@ -91,7 +91,8 @@ fn form(fields: &[(&str, &str)]) -> String {
         .finish()
 }
 
-/// The target that publishes a prompt, or with `template` as its address a version of an MCP server. Both are named `pay`.
+/// Returns the request target that publishes a prompt, or a version of an MCP server or an agent with `template` as its
+/// address. All are named `pay`.
 fn ai_target(kind: &str, namespace: &str, version: &str, template: &str) -> String {
     let server = json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": version, "is_latest": true}});
     let endpoint = json!({"type": "DIRECT", "data": {"address": template, "port": 80}});

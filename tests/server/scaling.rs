@@ -1,8 +1,8 @@
-//! Nodes join, leave, are killed, lose their disks, change addresses, fall far behind and restart, while clients
-//! write. The clients record the outcome of every write. At the end every node must have all acknowledged writes. A
-//! refused write must not exist. A write with an unknown outcome may exist.
+//! Nodes join, leave, are killed, lose their disks, change addresses, fall far behind and restart, while clients write.
+//! The clients record the outcome of every write. At the end every node must have all acknowledged writes. A rejected
+//! write must not exist. A write with an unknown outcome may exist.
 //!
-//! The tests wait for states, never for fixed times. Only a bug exceeds the time limits.
+//! The tests wait for states, never for fixed times. The timeouts expire only if there is a bug.
 
 mod console;
 mod differing;
@@ -37,7 +37,7 @@ async fn one_three_five_three_nodes_under_writes() {
     for id in [5, 4] {
         let out = cluster.done(ClusterAction::Remove { id }).await;
         assert!(out.contains("from the cluster (members: "), "{out}");
-        // Clients may still send requests to the removed node until it notices its removal. Its answers must be
+        // Clients may still send requests to the removed node until it notices its removal. Its responses must be
         // correct.
         let gone = cluster.take(id);
         let sentence = within("it finds out", gone.server().failed()).await;
@@ -92,7 +92,7 @@ async fn a_dead_node_is_removed_and_comes_back_wiped() {
     let refusal = cluster.refused(ClusterAction::Remove { id: 2 }).await;
     assert!(refusal.contains("without a majority"), "{refusal}");
 
-    // The id belongs to the lost data folder. So the new node is refused, with a message that says what to do.
+    // The ID belongs to the lost data directory, so the new node is rejected with a message that says what to do.
     let wiped = Node::fresh(3).at_port(port).joining(cluster.door());
     let error = wiped.try_start().await.err().expect("the id is still a member's");
     assert!(
@@ -121,8 +121,8 @@ async fn nodes_that_come_back_at_other_addresses_are_found() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http());
     writers.progress(3).await;
-    // First one node changes its address, then two at once. Two moved nodes are a majority that has to find each
-    // other.
+    // First one node changes its address, then two at the same time. The two moved nodes are a majority and have to
+    // find each other.
     for moving in [&[2_u64][..], &[2, 3]] {
         let mut stopped = Vec::new();
         for id in moving {
@@ -151,7 +151,7 @@ async fn nodes_that_come_back_at_other_addresses_are_found() {
     cluster.stop().await;
 }
 
-/// The leader cannot reach the node at the wrong address, so the log of the node does not have the change to it.
+/// The leader cannot reach the node at the wrong address, so the node's own log does not contain that address change.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_corrected_address_replaces_the_wrong_one() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
@@ -229,8 +229,8 @@ async fn an_idle_leader_stops_at_once() {
     let began = std::time::Instant::now();
     cluster.take(leader).stop().await;
     let took = began.elapsed();
-    // Transferring leadership takes an election without its timeout, and nothing else takes time. A much longer stop
-    // would mean that something waits for a timeout (10 s for requests in progress).
+    // A leadership transfer takes one election without the election timeout, and nothing else takes time. A much slower
+    // shutdown would mean that something waits for a timeout (10 s for in-flight requests).
     assert!(took < Duration::from_secs(2), "stopping took {took:?}");
     cluster.stop().await;
 }

@@ -1,4 +1,4 @@
-//! The syntax check of a namespace: it holds for every way to write a config.
+//! The syntax check of a namespace applies to every way to write a config.
 
 use support::door::{Answer, Door};
 use support::grpc_node::Client;
@@ -119,7 +119,7 @@ async fn a_broken_text_is_refused_whatever_the_way() {
     let cloned = door.raw(clone).await;
     assert!(cloned.body.contains(REASON), "{}", cloned.body);
 
-    // Valid, encrypted and exempt texts pass.
+    // Valid, encrypted and exempt contents are accepted.
     for (data_id, more) in [
         ("a.yaml", "&content=a%3A%20b"),
         ("a.txt", "&content=a%3A%20b%3A%20c"),
@@ -176,7 +176,7 @@ async fn a_warning_reaches_the_publisher_the_history_and_the_audit() {
     );
     assert_eq!(row["newMd5"].as_str().map(str::len), Some(32), "{row}");
 
-    // Whoever goes back to an older text is only warned.
+    // A rollback to older content only causes a warning.
     let fixed = publish(&door, "/v3/admin/cs/config", "a.yaml", "&content=a%3A%20b").await;
     assert_eq!(fixed.header("x-rnacos-warning"), None);
     set(&door, "refuse", "").await;
@@ -204,7 +204,7 @@ async fn a_cluster_with_older_nodes_says_that_it_cannot_do_this_yet() {
         "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",
     ] {
         let request = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-        // A new node answers so as well until it is ready.
+        // A new node gives the same response until it is ready.
         let answer = until("it names the feature level", async || {
             let answer = door.raw(&request).await;
             let names_it = ["need feature level 3", "needs feature level 3"]

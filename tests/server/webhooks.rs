@@ -1,4 +1,4 @@
-//! Webhooks against a receiver in this process: what it gets, and what happens while it does not accept messages.
+//! Webhooks against an in-process receiver: the messages that it gets, and what happens while it rejects them.
 
 use support::door::Door;
 use support::wait::until;
@@ -9,18 +9,18 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-/// What the receiver answers.
+/// How the receiver responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mood {
     Accepts,
     Refuses,
-    /// Answers with 10 MB.
+    /// Responds with a 10 MB body.
     Talks,
-    /// Accepts only messages with at most this many changes, as a proxy that limits the size of requests.
+    /// Accepts only messages with at most this many changes, like a proxy that limits the request size.
     Small(usize),
-    /// Asks for a pause of 7 s.
+    /// Asks the sender to retry after 7 s.
     Busy,
-    /// Wants no more messages.
+    /// Asks the sender to stop sending messages.
     Gone,
 }
 
@@ -90,7 +90,7 @@ impl Receiver {
                 };
                 let head =
                     format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
-                // The server may have read enough.
+                // The server may have stopped reading.
                 drop(socket.write_all(head.as_bytes()).await);
                 drop(socket.write_all(&vec![b'x'; length]).await);
             }
@@ -98,7 +98,7 @@ impl Receiver {
         receiver
     }
 
-    /// Waits for a message for which this is true.
+    /// Waits for a message that satisfies `wanted`.
     async fn message(&self, wanted: impl Fn(&Received) -> bool) -> Received {
         until("the message comes", async || {
             let received = self.received.lock().expect("the messages");
@@ -190,7 +190,7 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
         first.head
     );
 
-    // What it does not accept is sent again, with what has happened since.
+    // Rejected changes are resent, together with the changes since then.
     *receiver.mood.lock().expect("the mood") = Mood::Refuses;
     publish(&door, "a2", "1").await;
     receiver.message(|one| one.mood == Mood::Refuses).await;
@@ -225,7 +225,7 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
         .body;
     assert!(activity.contains("webhook.add"), "{activity}");
 
-    // Nothing shows more of the address than its host.
+    // No output reveals more of the URL than its host.
     assert_eq!(test(&door).await["isAccepted"], true);
     let listed = door.get("/nacos/v3/console/rnacos/webhooks").await.body;
     assert!(listed.contains("127.0.0.1"), "{listed}");
@@ -268,7 +268,7 @@ async fn a_receiver_that_limits_the_size_of_messages_gets_more_of_them() {
     door.close().await;
 }
 
-/// A leader that begins where its predecessor has ended: the same server after a restart.
+/// A new leader resumes where its predecessor stopped. Here it is the same server after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
     const COUNT: usize = 1_000;
@@ -344,7 +344,7 @@ async fn a_chat_gets_sentences_in_its_language_and_no_part_of_a_text() {
     door.close().await;
 }
 
-/// The backup is older than the hook, so the restored cluster has no trace of what was sent.
+/// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn numbers_do_not_repeat_after_a_restore() {
     let (files, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::open().await);

@@ -1,4 +1,4 @@
-//! What the user can do about errors of connections.
+//! Adds hints to client errors.
 
 use crate::Failure;
 use client::ClientError;
@@ -8,7 +8,7 @@ const BAD_LOGIN: &str =
     "incorrect username or password; check --user and --password, or RNACOS_USER and RNACOS_PASSWORD";
 const BAD_TOKEN: &str = "the access token is invalid or has expired; check --token and RNACOS_TOKEN";
 
-/// Parts of the texts that servers have for SDKs, each with the message for people.
+/// Substrings of server error messages that are meant for SDKs, each with a user-facing replacement.
 const LOGIN_ERRORS: [(&str, &str); 7] = [
     ("incorrect username or password", BAD_LOGIN),
     // The wording of servers up to version 0.4.
@@ -20,7 +20,7 @@ const LOGIN_ERRORS: [(&str, &str); 7] = [
     ("Invalid signature", BAD_TOKEN),
 ];
 
-/// The text of an error, with the flags that may help.
+/// Formats an error, and mentions the flags that may fix it.
 pub(crate) fn advised(error: &ClientError) -> String {
     let text = error.to_string();
     let has = |part: &str| text.contains(part);
@@ -31,7 +31,7 @@ pub(crate) fn advised(error: &ClientError) -> String {
     }
     let text = without_codes(&text);
     let advice = match error {
-        // Another login does not help: the change itself needs approvals.
+        // Other credentials do not help: the change itself requires approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
         ClientError::NotAllowed(_) if has("no administrator") => {
             "; on a node's host, commands without --url do not require a login"
@@ -66,7 +66,7 @@ pub(crate) fn advised(error: &ClientError) -> String {
     }
 }
 
-/// Removes the prefix that API v3 has for SDKs.
+/// Strips the error code prefix that API v3 adds for SDKs.
 fn without_codes(text: &str) -> String {
     text.replace("Code: 403, Message: ", "")
 }

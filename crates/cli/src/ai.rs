@@ -32,7 +32,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// The path of its routes below `/v3/admin/ai`.
+    /// Path of the routes for this kind, relative to `/v3/admin/ai`.
     fn path(self) -> &'static str {
         match self {
             Kind::Mcp => "/mcp",
@@ -42,7 +42,7 @@ impl Kind {
         }
     }
 
-    /// Parameter with the name.
+    /// The request parameter that carries the entry's name.
     fn parameter(self) -> &'static str {
         match self {
             Kind::Mcp => "mcpName",
@@ -61,12 +61,12 @@ impl Kind {
         }
     }
 
-    /// The name in a row of a list.
+    /// Extracts the entry's name from a row of a list response.
     fn name(self, row: &Value) -> String {
         field(row, if self == Kind::Prompt { "promptKey" } else { "name" })
     }
 
-    /// The latest version in a row of a list.
+    /// Extracts the latest version from a row of a list response.
     fn latest(self, row: &Value) -> Option<String> {
         let found = match self {
             Kind::Mcp | Kind::Agent => row.get("latestPublishedVersion"),
@@ -123,7 +123,8 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
     ))
 }
 
-/// The version for clients that name none; `None` if there is none, or the user may only write.
+/// Returns the version served to clients that do not specify one; `None` if there is none, or if the user has only
+/// write permission.
 async fn latest(
     context: &mut Context,
     kind: Kind,
@@ -146,12 +147,12 @@ async fn latest(
     }
 }
 
-/// The end of a sentence about a version that has not become the latest.
+/// Message suffix for a published version that did not become the latest.
 fn served(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
-/// The server's message if it has no such entry or version.
+/// Returns the server's error message if the entry or version does not exist.
 async fn missing(
     context: &mut Context,
     kind: Kind,
@@ -177,7 +178,7 @@ async fn missing(
     }
 }
 
-/// Asks before a change of a protected server.
+/// Asks for confirmation before changing a protected server.
 fn confirm(context: &Context, verb: &str, what: &str, route: &Route) -> Result<(), Failure> {
     match (route.is_dry_run, route.is_later()) {
         (true, _) => Ok(()),
@@ -207,7 +208,8 @@ async fn remove(
         (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
         (None, None) => (whole, None),
     };
-    // Except for MCP servers, the answer is "ok" even if there is nothing. An entry that cannot be read can still be deleted.
+    // Except for MCP servers, the server responds "ok" even if the entry does not exist. An unreadable entry can still
+    // be deleted.
     if kind != Kind::Mcp
         && let Ok(Some(why)) = missing(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
@@ -219,7 +221,7 @@ async fn remove(
         (kind.parameter(), name),
     ];
     params.extend(part);
-    // The route for a whole prompt or skill ignores a version.
+    // The route that deletes an entire prompt or skill ignores the version parameter.
     let end = if part.is_some() && matches!(kind, Kind::Prompt | Kind::Skill) {
         "/versions"
     } else {
@@ -356,8 +358,8 @@ async fn put_prompt(
     Ok(release::output(&context, made.said, &made.released))
 }
 
-/// The variables for a new template as JSON: those of the latest version. If the newest version is offline and has this
-/// template, they are its variables, so that it is not published again.
+/// Returns the variables for a new template as JSON, taken from the latest version. If the newest version is offline
+/// and has the same template, its variables are used instead, so that it is not published again.
 async fn variables(
     context: &mut Context,
     name: &str,
@@ -392,7 +394,7 @@ async fn variables(
     Ok(None)
 }
 
-/// Publishes a version of a prompt, or with a file of a skill.
+/// Publishes a version of a prompt, or of a skill if a file is given.
 async fn publish(
     context: &mut Context,
     name: &str,

@@ -17,7 +17,7 @@ use engine::terminal::complain;
 /// Path at which administrators can download a backup.
 const ROUTE: &str = "/v3/console/rnacos/backup";
 
-/// Warnings about what a backup gives away.
+/// Warnings about the secrets that a backup contains.
 const SECRETS: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
      and the password of the remote registry used for sync.";
 const SOME_SECRETS: &str = "The backup contains password hashes, API token hashes, webhooks or the password of the remote registry used for \
@@ -61,7 +61,7 @@ async fn make(command: &BackupCommand, file: &Path, settings: &Settings) -> Comm
     let is_included = |is_left_out: bool| if is_left_out { "false" } else { "true" };
     let params = [
         ("users", is_included(command.without_users)),
-        // Servers of version 0.3 keep some secrets unless they are told both.
+        // Version 0.3 servers include some secrets unless both parameters are sent.
         ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {
@@ -78,7 +78,7 @@ async fn make(command: &BackupCommand, file: &Path, settings: &Settings) -> Comm
     Ok(summary(command.server.json, &manifest, counts))
 }
 
-/// Writes a backup of the server to a file, which is deleted with the returned value.
+/// Downloads a backup to a temporary file, which is deleted when the returned value is dropped.
 pub(crate) async fn download(
     client: &mut Client,
     params: &[(&str, &str)],
@@ -239,7 +239,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     Ok(Output::done(command.server.json, report))
 }
 
-/// What users and applications must do after the restore of a backup without secrets.
+/// Tells users and applications what to do after restoring a backup without secrets.
 fn about_logins(with_secrets: Option<bool>, has_own_secret: bool) -> &'static str {
     match (with_secrets, has_own_secret) {
         (Some(true), _) | (None, true) => "",
@@ -255,7 +255,7 @@ fn about_logins(with_secrets: Option<bool>, has_own_secret: bool) -> &'static st
     }
 }
 
-/// Restores single configs into a running cluster, with ordinary writes.
+/// Restores individual configs into a running cluster, using ordinary writes.
 async fn restore_configs(
     command: &RestoreCommand,
     backup: &Backup,

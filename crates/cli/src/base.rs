@@ -11,10 +11,10 @@ use domain::model::{ConfigKey, Md5};
 use engine::terminal::complain;
 use migration::base::{ROUTE, Row};
 
-/// Number of entries in one request.
+/// Maximum number of entries per request.
 const ROWS_MAX: usize = 1_000;
 
-/// All entries; `None` if the server stores no base, or does not let this user read it.
+/// Returns all entries; `None` if the server stores no sync base, or if the user may not read it.
 pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<BaseEntry>>, Failure> {
     let rows = match own.own(Method::GET, ROUTE, &[]).await {
         Ok(rows) => rows,
@@ -31,19 +31,20 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<BaseEntry>>, Fai
     Ok(Some(entries.into_iter().filter_map(|(_, entry)| entry).collect()))
 }
 
-/// The base with the registry into which an export writes.
+/// The sync base shared with the target registry of an export.
 #[derive(Debug, Default)]
 pub(crate) struct ExportBase {
     registry: RegistryId,
-    /// The entries by which the export decides.
+    /// Entries that the export uses to decide which side has changed.
     entries: BTreeMap<Followed, Agreed>,
-    /// Keys whose base is with another registry. An export to a second one must not take it away.
+    /// Keys whose sync base belongs to another registry. An export to a second registry must not overwrite them.
     foreign: BTreeSet<Followed>,
     /// Entries to store, or to remove.
     updates: BTreeMap<Followed, Option<Agreed>>,
-    /// Whether the server can store them.
+    /// Whether the server can store a sync base.
     is_stored: bool,
-    /// Whether the registry has none of several configs of the base. It may have lost its data.
+    /// Whether the sync base has several configs and the remote registry has none of them. The registry may have lost
+    /// its data.
     pub(crate) is_emptied: bool,
 }
 
@@ -81,12 +82,12 @@ impl ExportBase {
         Ok(base)
     }
 
-    /// Whether the export knows which side has changed.
+    /// Whether a sync base exists, so that the export can tell which side has changed.
     pub(crate) fn exists(&self) -> bool {
         !self.entries.is_empty()
     }
 
-    /// The MD5s of this cluster and of the other registry when they last agreed.
+    /// Returns the local and remote MD5s from the last time that both sides were in sync.
     pub(crate) fn of(&self, about: &Followed) -> Option<(Md5, Md5)> {
         self.entries.get(about).map(|agreed| (agreed.ours, agreed.theirs))
     }
@@ -98,13 +99,13 @@ impl ExportBase {
         }
     }
 
-    /// Removes the entries of everything that neither side has.
+    /// Removes the entries for items that neither side has.
     pub(crate) fn retain(&mut self, exists: impl Fn(&Followed) -> bool) {
         let gone = self.entries.keys().filter(|about| !exists(about));
         self.updates.extend(gone.map(|about| (about.clone(), None)));
     }
 
-    /// Stores the updates. The other entries move to the ID of this address, so that they stay together.
+    /// Stores the updates. The other entries are moved to the ID of this address, so that all entries share one ID.
     pub(crate) async fn store(&self, own: &mut Client) {
         let unchanged = self
             .entries
@@ -129,7 +130,7 @@ impl ExportBase {
     }
 }
 
-/// The configs that the other registry has in the namespaces of a base.
+/// Returns the MD5s of the remote configs in the namespaces of a sync base.
 async fn md5s_there(
     other: &mut Client,
     base: &[BaseEntry],
@@ -138,7 +139,7 @@ async fn md5s_there(
     let mut md5s = BTreeMap::new();
     for id in namespaces {
         let listed = match other.configs(id.as_public_str(), "", "").await {
-            // Nacos refuses every request for some IDs.
+            // Nacos rejects every request for certain namespace IDs.
             Err(ClientError::Refused(_)) => continue,
             listed => listed?,
         };

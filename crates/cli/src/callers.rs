@@ -1,4 +1,5 @@
-//! `rnacos service callers` and `rnacos service lost`: who calls a service, and which services have died.
+//! `rnacos service callers` and `rnacos service lost`: the callers of a service, and services that have lost all
+//! instances.
 
 use http::Method;
 use serde_json::Value;
@@ -7,7 +8,7 @@ use crate::output::{field, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::date_time;
 
-/// Shows who calls a service, what its instances call, and which configs they read.
+/// Shows the callers of a service, the services that its instances call, and the configs that they read.
 pub(super) async fn callers(
     mut context: Context,
     (namespace, group, service): client::Key<'_>,

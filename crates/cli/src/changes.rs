@@ -14,7 +14,7 @@ use engine::settings::Settings;
 
 /// The audit log, which only administrators may read.
 const AUDIT: &str = "/v3/console/rnacos/audit";
-/// The part of it that a user's permissions cover.
+/// The subset of the audit log that the user has permission to read.
 const ACTIVITY: &str = "/v3/console/rnacos/activity";
 
 /// Shows who changed what.

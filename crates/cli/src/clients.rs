@@ -8,7 +8,7 @@ use crate::{CommandResult, Context, Output};
 use domain::model::date_time;
 use engine::settings::Settings;
 
-/// Shows the clients of all nodes that have caused the most work, or those that are refused for lack of a login.
+/// Shows the clients that cause the most load across all nodes, or those that are rejected for missing credentials.
 pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> CommandResult {
     let mut context = Context::read_only(&command.server, settings)?;
     let path = if command.refused {
@@ -101,7 +101,7 @@ fn rows<'a>(found: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
     found.get(name).and_then(Value::as_array).into_iter().flatten()
 }
 
-/// A text field; `-` if it is empty, so that scripts can split rows at blanks.
+/// Returns a string field, or `-` if it is empty, so that scripts can split rows on whitespace.
 fn text(row: &Value, name: &str) -> String {
     let text = row.get(name).and_then(Value::as_str).unwrap_or_default();
     if text.is_empty() {

@@ -21,7 +21,7 @@ use engine::settings::Cluster;
 pub enum ClusterAnswer {
     /// Result of `status`.
     View(Box<View>),
-    /// The change was made; contains a sentence for the user.
+    /// The change was applied. Contains a message for the user.
     Done(String),
 }
 
@@ -31,12 +31,12 @@ pub enum Failure {
     /// Nothing was changed.
     #[error("{0}")]
     NotDone(String),
-    /// It is unknown whether the change was made. Repeating the command is safe.
+    /// It is unknown whether the change was applied. Retrying the command is safe.
     #[error("{0}")]
     Unknown(String),
 }
 
-/// Carries out `rnacos cluster …`.
+/// Runs `rnacos cluster …`.
 pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> CommandResult {
     let answer = carry_out(command, settings).await;
     let exit = exit(&answer);
@@ -53,7 +53,7 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
     })
 }
 
-/// Carries the command out.
+/// Executes the command and returns its result.
 ///
 /// # Errors
 /// See [`Failure`].
@@ -81,7 +81,7 @@ fn operator(command: &ClusterCommand, settings: &Cluster) -> Operator {
     Operator::new(ClusterToken::of_command(settings), doors)
 }
 
-/// How the command ends with this result.
+/// Returns the exit code for a result.
 pub fn exit(answer: &Result<ClusterAnswer, Failure>) -> Exit {
     match answer {
         Ok(ClusterAnswer::View(view)) if !view.is_well() => Exit::NeedsAttention,
@@ -105,7 +105,7 @@ fn to_json(answer: &Result<ClusterAnswer, Failure>) -> String {
         Err(Failure::NotDone(sentence)) => outcome("not-done", sentence),
         Err(Failure::Unknown(sentence)) => outcome("unknown", sentence),
     }
-    // Cannot fail, since all keys are texts.
+    // Cannot fail, since all keys are strings.
     .unwrap_or_default()
 }
 

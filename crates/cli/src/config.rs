@@ -159,7 +159,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             )
             .await
         }
-        // `--prune` deletes files, which stale data must not decide.
+        // `--prune` deletes files, so it must not act on stale data.
         ConfigCommand::Pull { dir, options } if options.prune => {
             folder::pull(open(&options.server).await?, dir, options).await
         }
@@ -194,7 +194,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     }
     let mut wanted = Vec::new();
     for one in listed {
-        // A config deleted after the list was made is skipped.
+        // A config that was deleted after the listing is skipped.
         if let Some(config) = context.client.config((from, &one.group, &one.data_id)).await? {
             let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
             let content = content_for(&mut context, from, copy, config.content).await?;
@@ -305,7 +305,7 @@ async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
     Ok(Output::text(config.content))
 }
 
-/// The difference in the format of `diff -u`; empty if there is none.
+/// Returns the diff in the format of `diff -u`; empty if the contents are equal.
 pub(super) fn difference(before: &str, after: &str) -> String {
     if before == after {
         return String::new();

@@ -8,7 +8,7 @@ use engine::terminal::complain;
 /// Who can confirm a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Confirmer {
-    /// Only somebody at a terminal. Standard input may be a file that was piped into the command for another purpose.
+    /// Only a user at a terminal. Standard input may be a file that was piped into the command for another purpose.
     Terminal,
     /// Also a script that writes `yes` to standard input. For changes that lose data: `y` is not enough.
     Anyone,
@@ -24,7 +24,7 @@ pub(crate) fn confirm(shown: &str, by: Confirmer) -> Result<(), Failure> {
                 .to_owned(),
         ));
     }
-    // An answer only counts if the question could be printed.
+    // A reply is accepted only if the prompt could be printed.
     let is_asked = writeln!(io::stderr().lock(), "Type yes to continue:").is_ok();
     let mut answer = String::new();
     let is_read = is_asked && io::stdin().read_line(&mut answer).is_ok();

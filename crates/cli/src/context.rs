@@ -1,4 +1,4 @@
-//! The client of a command, made from its flags, a profile and the settings.
+//! Builds the client of a command from its flags, a profile and the settings.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,25 +18,26 @@ pub(crate) struct Context {
     pub(crate) json: bool,
     /// Whether every write must be confirmed by the user.
     pub(crate) is_protected: bool,
-    /// Whether the user is told how to take a release back.
+    /// Whether to show the user how to revert a release.
     pub(crate) offers_undo: bool,
     /// Whether namespace IDs are used without a check.
     pub(crate) forces_namespace: bool,
 }
 
 impl Context {
-    /// For a command that may write. What it compares with is current, so "nothing to do" is never decided from stale data.
+    /// Creates the context for a command that may write. Its reads are never stale, so it cannot wrongly conclude that
+    /// there is nothing to do.
     pub(crate) fn open(server: &Server, settings: &Settings) -> Result<Context, Failure> {
         Context::with_reads(server, settings, Reads::Linearizable)
     }
 
-    /// For a command that only reads. It works without a leader, and warns then.
+    /// Creates the context for a read-only command. It also works without a leader, with a warning.
     pub(crate) fn read_only(server: &Server, settings: &Settings) -> Result<Context, Failure> {
         Context::with_reads(server, settings, Reads::PreferLinearizable)
     }
 
     fn with_reads(server: &Server, settings: &Settings, reads: Reads) -> Result<Context, Failure> {
-        // RNACOS_URL in the environment may be left over from the work with another server.
+        // RNACOS_URL in the environment may be left over from working with another server.
         let has_url_flag = server.url.is_some() && server.url != profile::url_variable();
         let known = server
             .profile
@@ -111,13 +112,13 @@ impl Context {
 
 /// The value of a flag or variable, or else that of the profile.
 fn given_or(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
-    // The environment of a container may have quotes around the whole value.
+    // In a container environment, the value may be wrapped in quotes.
     let plain = |given: &String| settings::unquoted(given).unwrap_or_else(|| given.clone());
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
 }
 
 fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Login, Failure> {
-    // A user who is named takes precedence over the token of a profile.
+    // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (
         given_or(&server.token, token_of_profile),
@@ -126,7 +127,7 @@ fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Login, F
     ) {
         (Some(token), ..) => Ok(Login::Token(token)),
         (None, Some(user), Some(password)) => {
-            // Earlier servers took the quotes for a part of the password.
+            // Older servers treated the quotes as part of the password.
             let quoted = server.password.clone().filter(|given| *given != password);
             Ok(Login::Password(
                 user,

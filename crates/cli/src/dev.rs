@@ -1,5 +1,5 @@
-//! `rnacos dev`: everything around a throw-away server, which `main` starts and stops. This module makes its folder and its
-//! settings, loads its configs, and notices when it must end.
+//! `rnacos dev`: support for a throwaway server, which `main` starts and stops. This module creates its data directory
+//! and settings, loads its configs, and detects when it must shut down.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -22,7 +22,7 @@ use engine::platform::{Hangups, StopSignals};
 use engine::settings::{self, Settings};
 use engine::terminal::{complain, print};
 
-/// Settings that differ from those of a normal server, unless a flag gives them.
+/// Defaults that differ from those of a normal server. Flags override them.
 const DEFAULTS: [(&str, &str); 5] = [
     ("RNACOS_HTTP_ALLOWED_HOSTS", "localhost"),
     ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("RUST_LOG", "error"),
 ];
 
-/// Settings with which the server would use files or nodes that outlast it.
+/// Settings that would make the server use files or nodes that outlive it.
 const LASTING: [&str; 5] = [
     "RNACOS_DATA_DIR",
     "RNACOS_CONFIG_DB_DIR",
@@ -40,17 +40,17 @@ const LASTING: [&str; 5] = [
     "RNACOS_RAFT_MEMBERS",
 ];
 
-/// HTTP ports for `--free-ports`. With their gRPC ports, they lie below those that systems give to outgoing connections.
+/// HTTP ports for `--free-ports`. They and their gRPC ports are below the ephemeral port range.
 const PORTS: std::ops::Range<u16> = 11_000..19_000;
 
 /// Number of random ports that are tried.
 const ATTEMPTS_MAX: usize = 100;
 
-/// Time limit for the started server to take writes, in seconds.
+/// Timeout for the started server to accept writes, in seconds.
 const READY_WITHIN_S: u64 = 60;
 
-/// Time for which the folder is deleted again and again. Threads of the database can write for a moment after the stop, and
-/// on Windows a virus scanner can hold a file.
+/// How long deletion of the data directory is retried. Database threads can still write briefly after shutdown, and on
+/// Windows a virus scanner can keep a file open.
 const DELETED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Values of settings, by their names.
@@ -61,7 +61,7 @@ pub(crate) type Flags = BTreeMap<String, String>;
 /// # Errors
 /// A flag contradicts the purpose of the command.
 pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
-    // An empty value would stand for the default of a normal server.
+    // An empty value would select the default of a normal server.
     flags.retain(|_, value| !value.trim().is_empty());
     for (name, value) in &flags {
         let flag = settings::find(name).map_or(name.as_str(), |setting| setting.flag);
@@ -93,7 +93,7 @@ pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags,
 pub struct Dev {
     command: DevCommand,
     flags: Flags,
-    /// The data folder. It has a new, random name, and nothing else is ever deleted.
+    /// The data directory. It is newly created with a random name, and nothing else is ever deleted.
     folder: TempDir,
 }
 
@@ -108,11 +108,11 @@ impl Dev {
         })
     }
 
-    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, ports are tried until the server
-    /// has opened both. A check before the start would leave time for another process to take them.
+    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports until the
+    /// server has bound both. Checking them before the start would race with other processes.
     ///
     /// # Errors
-    /// The reason why the server does not start.
+    /// Returns the reason why the server failed to start.
     pub async fn start<S, E: AsRef<dyn Error + Send + Sync>>(
         &self,
         start: impl AsyncFn(Settings) -> Result<S, E>,
@@ -153,10 +153,10 @@ impl Dev {
         Ok(settings)
     }
 
-    /// Loads the folders into the server at `http`, and then prints its address.
+    /// Loads the config directories into the server at `http`, and then prints its address.
     ///
     /// # Errors
-    /// A config is not published, or the address cannot be printed.
+    /// A config cannot be published, or the address cannot be printed.
     pub async fn announce(&self, mut settings: Settings, http: SocketAddr) -> Result<(), String> {
         settings.network.http_port = http.port();
         let loaded = Box::pin(self.load(&settings)).await;
@@ -186,12 +186,12 @@ impl Dev {
         Ok(())
     }
 
-    /// Begins to listen for everything that ends the server. Needs a runtime.
+    /// Starts listening for all shutdown triggers. Requires a runtime.
     ///
     /// # Errors
-    /// The system refuses a signal handler or a thread.
+    /// A signal handler cannot be installed, or a thread cannot be spawned.
     pub fn endings(&self) -> io::Result<Endings> {
-        // Under `nohup` the input is no terminal, and the signal must stay without effect.
+        // Under `nohup`, standard input is not a terminal, and the hangup signal must be ignored.
         let is_attached = self.command.json || io::stdin().is_terminal();
         let hangups = is_attached.then(Hangups::listen).transpose()?;
         Ok(Endings {
@@ -201,10 +201,10 @@ impl Dev {
         })
     }
 
-    /// Deletes the data folder, after the server has stopped. Blocks.
+    /// Deletes the data directory after the server has stopped. Blocks the calling thread.
     ///
     /// # Errors
-    /// The folder is still there.
+    /// The directory could not be deleted.
     pub fn delete(self) -> Result<(), String> {
         let (folder, until) = (self.folder.keep(), clock::now() + DELETED_WITHIN);
         loop {
@@ -220,7 +220,7 @@ impl Dev {
     }
 }
 
-/// Whether a start has failed because a port is taken. Windows also refuses ports that it has set aside.
+/// Whether the start failed because a port is in use. Windows also denies binding to reserved ports.
 fn is_about_port(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |&error| error.source());
     let kind = causes.find_map(|cause| cause.downcast_ref().map(io::Error::kind));
@@ -228,20 +228,21 @@ fn is_about_port(error: &(dyn Error + 'static)) -> bool {
     is_refused && error.to_string().starts_with("cannot listen on")
 }
 
-/// What ends `rnacos dev`: a signal, the end of its terminal, or with `--json` the end of its input.
+/// The events that stop `rnacos dev`: a signal, a terminal hangup, or, with `--json`, EOF on standard input.
 #[derive(Debug)]
 pub struct Endings {
     signals: StopSignals,
     hangups: Option<Hangups>,
-    /// Is closed at the end of the input.
+    /// Closed on EOF of standard input.
     input: Option<oneshot::Receiver<()>>,
 }
 
 impl Endings {
-    /// Completes when the server must end. It must not be called again after that.
+    /// Completes when the server must shut down. Must not be called again after that.
     ///
     /// # Errors
-    /// The input has ended although the caller `is_starting`. Usually it was never connected to a pipe.
+    /// Standard input reached EOF while the caller `is_starting`. Usually this means that it was never connected to a
+    /// pipe.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -261,7 +262,7 @@ async fn optional<F: Future>(future: Option<F>) -> Option<F::Output> {
     Some(future?.await)
 }
 
-/// Reads the input in a thread of its own. The runtime would wait for a blocking task at its end.
+/// Reads standard input until EOF on a dedicated thread. A blocking task would stall the shutdown of the runtime.
 fn end_of_input() -> io::Result<oneshot::Receiver<()>> {
     let (open, closed) = oneshot::channel();
     let read = move || {

@@ -1,21 +1,21 @@
-//! Exit codes of all commands, and how a command ends that has failed.
+//! Exit codes of all commands, and error reporting on exit.
 
 use std::fmt::Display;
 use std::process::ExitCode;
 
 use engine::terminal::complain;
 
-/// How a command has ended. The value is its exit code.
+/// Exit status of a command. The discriminant is the exit code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Exit {
-    /// The command was carried out.
+    /// The command succeeded.
     #[default]
     Done = 0,
-    /// The command failed, or its answer is no.
+    /// The command failed, or its result is negative.
     NotDone = 1,
     /// The command line is invalid.
     WrongArguments = 2,
-    /// It is not known whether the command was or will be carried out.
+    /// It is unknown whether the command took effect or still will.
     Unknown = 3,
     /// The cluster has a problem.
     NeedsAttention = 4,
@@ -54,12 +54,12 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Prints the reason why the program ends without success, and returns the exit code.
+/// Prints an error message and returns the failure exit code.
 pub fn refuse(reason: impl Display) -> ExitCode {
     fail(Exit::NotDone, reason)
 }
 
-/// As [`refuse`], with another exit code.
+/// Like [`refuse`], but with the given exit code.
 pub(crate) fn fail(exit: Exit, reason: impl Display) -> ExitCode {
     complain(format_args!("rnacos: {reason}"));
     exit.into()

@@ -1,4 +1,4 @@
-//! `rnacos export …`: writes what a server of rnacos holds to a file or into another registry.
+//! `rnacos export …`: exports the data of an rnacos server to a file or to another registry.
 
 mod accounts;
 mod contents;
@@ -81,28 +81,28 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
     }
 }
 
-/// Tells the address of a server from the name of a file. An address has a scheme or a port.
+/// Distinguishes a server address from a file name. An address has a scheme or a port.
 fn is_address(at: &str) -> bool {
     let host = at.split('/').next().unwrap_or_default();
     let port = host.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
     at.contains("://") || matches!(port, Some(Ok(_)))
 }
 
-/// Writes a download. A file of this name stays as it is until the new one is complete.
+/// Saves a download. An existing file is replaced only when the new one is complete.
 async fn save(mut streamed: Streamed, file: &Path) -> Result<(), Failure> {
     let is_plain = file.symlink_metadata().is_ok_and(|about| about.is_file());
     let beside = file
         .parent()
         .filter(|_| is_plain)
         .map(tempfile::NamedTempFile::new_in);
-    // A pipe or a link is written as it is, and so is a file in a folder that allows no other one.
+    // Pipes and symlinks are written directly, as is a file in a directory where no temporary file can be created.
     let beside = beside.and_then(Result::ok);
     let path = beside.as_ref().map_or(file, |beside| beside.path());
     let mut out = File::create(path).map_err(Failure::file(file))?;
     while let Some(part) = streamed.next().await? {
         out.write_all(&part).map_err(Failure::file(file))?;
     }
-    // fsync(2) refuses pipes and devices.
+    // fsync(2) fails on pipes and devices.
     if out.metadata().map_err(Failure::file(file))?.is_file() {
         out.sync_all().map_err(Failure::file(file))?;
     }
@@ -114,7 +114,7 @@ async fn save(mut streamed: Streamed, file: &Path) -> Result<(), Failure> {
     replaced.map(drop).map_err(Failure::file(file))
 }
 
-/// What a namespace has beside its configs.
+/// Lists the contents of a namespace other than configs, which a zip file does not include.
 async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<Left>, Failure> {
     let is_lost = |kind: &StoredKind| {
         let is_config = *kind == StoredKind::Config || matches!(kind.place(), Place::Groups(_));
@@ -166,7 +166,7 @@ async fn into_running(
 /// Compares the configs of a report with those of the other registry.
 async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut there = configs_of(client, report).await?;
-    // Nacos lists an encrypted config with the MD5 of its plain text or of its cipher text, depending on its version.
+    // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.
     for (name, md5) in report.md5s.iter().filter(|(name, _)| is_cipher(&name.name)) {
         match client.config(name.key()).await {
             Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
@@ -178,7 +178,7 @@ async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure
     Ok(())
 }
 
-/// Reads everything from the server of rnacos, and writes it into the other registry.
+/// Reads all items from the rnacos server and writes them to the other registry.
 async fn pass(
     own: &mut Client,
     target: &mut Target,

@@ -12,7 +12,7 @@ use domain::follow::address_to_store;
 use engine::settings::Settings;
 use engine::terminal::{complain, print};
 
-/// The route for all of it.
+/// The API route for all `follow` subcommands.
 const ROUTE: &str = "/v3/console/rnacos/follow";
 
 pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> CommandResult {
@@ -124,7 +124,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
             false => Output::text(listed + "Nothing was written.\n"),
         });
     }
-    // The list comes before the first write, so that it is there even if the command fails.
+    // The plan is printed before the first write, so that the user has it even if the command fails.
     match context.json {
         true => complain(listed.trim_end()),
         false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
@@ -138,7 +138,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     })
 }
 
-/// Ends following, or lists who still uses the other registry.
+/// Ends the sync, or lists the clients that still use the other registry.
 async fn finish(context: &mut Context, force: bool) -> CommandResult {
     let force = if force { "true" } else { "false" };
     let done = context
@@ -181,7 +181,7 @@ fn text(value: &Value, name: &str) -> String {
     }
 }
 
-/// The status as lines: a name and a value.
+/// Formats the status as lines of name and value.
 fn status_text(status: &Value) -> String {
     if status.is_null() {
         return "not syncing with any remote registry\n".to_owned();
@@ -235,7 +235,7 @@ fn rendered(lines: &[(&str, String)]) -> String {
     lines.collect()
 }
 
-/// What needs attention.
+/// Returns the problems in the status that need attention.
 fn problems(status: &Value) -> Vec<(&'static str, String)> {
     let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
     let mut lines = Vec::new();
@@ -284,7 +284,7 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
     lines
 }
 
-/// The services, configs and other things that need attention.
+/// Returns the individual services, configs and other items that need attention.
 fn named(status: &Value) -> Vec<(&'static str, String)> {
     let mut lines = Vec::new();
     let list = |name: &str| {
@@ -311,7 +311,7 @@ fn named(status: &Value) -> Vec<(&'static str, String)> {
     for left in list("leftOut") {
         lines.push(("excluded from sync", one_line(left.as_str().unwrap_or_default())));
     }
-    // Without a base, a difference at the start is all that is known.
+    // Without a sync base, it is only known that the two sides differed at the start.
     let conflict = match status["hasBase"] == false {
         true => "conflict (initially different, or changed on both sides)",
         false => "conflict (changed on both sides)",

@@ -8,10 +8,10 @@ use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;
 
-/// Interval of the queries.
+/// Polling interval.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
-/// Asks whether the server is healthy, until it is or the time limit has passed.
+/// Polls the server until it is healthy or the timeout expires.
 pub(super) async fn run(
     command: &HealthCommand,
     settings: &Settings,

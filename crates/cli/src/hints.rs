@@ -1,5 +1,5 @@
-//! Catches mistyped namespaces and groups. Hints come only from lists that the server shows to this user. A server that
-//! refuses a list gets the command as it is.
+//! Detects mistyped namespaces and groups. Hints use only lists that this user may read. If the server rejects a list
+//! request, the command is sent unchanged.
 
 use std::collections::BTreeSet;
 
@@ -8,13 +8,13 @@ use crate::output::warn;
 use client::{Client, ClientError, Key};
 use domain::model::{UnknownNamespace, nearest};
 
-/// Maximum number of groups that a hint names.
+/// Maximum number of groups listed in a hint.
 const GROUPS_MAX: usize = 5;
 
-/// Warns of a namespace that does not exist.
+/// Warns if a namespace does not exist.
 ///
 /// # Errors
-/// The ID is the display name of a namespace, and nothing is stored under it; or the server does not answer.
+/// The ID is the display name of a namespace and nothing is stored under it, or the server does not respond.
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
     if matches!(id.trim(), "" | "public") {
         return Ok(());
@@ -97,10 +97,10 @@ pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group
     );
 }
 
-/// Number of configs up to which all of a namespace are listed to find a similar group.
+/// Maximum number of configs in a namespace for which all are listed to find a similar group.
 const LISTED_MAX: u64 = 2_000;
 
-/// The same for an instance that is about to be registered.
+/// Warns if an instance is about to be registered in a new group, and another group is probably meant.
 pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): Key<'_>) {
     let listed = client.services(namespace, "").await.unwrap_or_default();
     warn_of_new_group(
@@ -110,7 +110,7 @@ pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, grou
     );
 }
 
-/// `existing` are the groups and names in the namespace.
+/// Warns about a probably mistyped group. `existing` are the groups and names in the namespace.
 pub(crate) fn warn_of_new_group<'a>(
     group: &str,
     name: &str,

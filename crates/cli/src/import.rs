@@ -1,7 +1,7 @@
-//! `rnacos import …`: takes over what another registry holds.
+//! `rnacos import …`: imports the data of another registry.
 //!
-//! A source hands over one item after the other. They are sent to the server in batches, which answers for each. Afterwards
-//! the MD5s of all configs are compared.
+//! A source produces a stream of items. They are sent in batches to the server, which returns a result for each.
+//! Afterwards the MD5s of all configs are compared.
 
 pub(crate) mod report;
 pub(crate) mod sources;
@@ -26,9 +26,9 @@ use migration::notice::Topic;
 use migration::report::{Imported, Outcome, Report};
 use migration::source::SourceError;
 
-/// Route of the server that takes items.
+/// The server's import route.
 const ROUTE: &str = "/v3/console/rnacos/import";
-/// Number of items that the source is ahead.
+/// Number of items that are read ahead from the source.
 const AHEAD: usize = 64;
 /// Number of attempts for a request. A new leader is elected within two seconds.
 const ATTEMPTS: u32 = 5;
@@ -48,7 +48,8 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
-        // A zip file is often a copy for another environment, so its configs say nothing about a registry.
+        // A zip file is often a copy for another environment, so its configs are not recorded as the sync base of a
+        // registry.
         source: if matches!(origin, Origin::Zip { .. }) {
             String::new()
         } else {
@@ -84,7 +85,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))
 }
 
-/// The source, the options, and the wanted part of the source.
+/// Extracts the source, the options and the item filter from the command.
 fn asked(command: ImportCommand) -> Result<(Origin, How, Wanted), Failure> {
     let (origin, how, namespaces, decrypts) = match command {
         ImportCommand::Nacos {
@@ -123,10 +124,10 @@ struct Import {
     /// The address under which the server records the sync base; empty for none.
     source: String,
     ignores_base: bool,
-    /// Whether the server has recorded it.
+    /// Whether the server has recorded the sync base.
     stores_base: bool,
     wanted: Wanted,
-    /// Topics of notices for which the settings of the server need no change.
+    /// Notice topics that the server's settings already satisfy.
     met: Vec<Topic>,
 }
 
@@ -141,7 +142,7 @@ struct Results {
 }
 
 impl Import {
-    /// Imports from a registry, and adopts the base that was stored under its other addresses.
+    /// Imports from a registry, and adopts any sync base that was stored under its other addresses.
     async fn pass_with_base(&mut self, origin: &Origin, how: &How) -> Result<Report, Failure> {
         let before = crate::base::read(&mut self.client).await?.unwrap_or_default();
         let report = self.pass(origin, how, false).await?;
@@ -162,13 +163,14 @@ impl Import {
         Ok(report)
     }
 
-    /// Reads the source from its beginning to its end.
+    /// Runs one import pass over the entire source.
     async fn pass(&mut self, origin: &Origin, how: &How, dry_run: bool) -> Result<Report, Failure> {
         let (sender, receiver) = mpsc::channel(AHEAD);
         let wanted = self.wanted.clone();
         let taking = self.take(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
-        // If the server refuses, the source is only told that nobody listens any more.
+        // If the server rejects the import, the source only sees a closed channel, so the server's error is checked
+        // first.
         let advice = "import before adding an approval rule, or relax the rule first";
         with_end_of(
             read,
@@ -251,13 +253,13 @@ impl Import {
         let answer = loop {
             match self.client.own_json(ROUTE, &params, json.clone()).await {
                 Ok(answer) => break answer,
-                // Servers before 0.4 do not know such items. They come in batches of their own.
+                // Servers before 0.4 do not support these items, which are sent in separate batches.
                 Err(ClientError::Refused(why))
                     if attempt == ATTEMPTS && matches!(items.first(), Some(Item::Resource(_))) =>
                 {
                     return Ok((shown, vec![Imported::new(Outcome::Refused, why); items.len()]));
                 }
-                // What was written before is equal now.
+                // Retrying is safe: items that were already written are now reported as equal.
                 Err(error) if attempt == ATTEMPTS || !error.is_transient() => return Err(error.into()),
                 Err(_) => tokio::time::sleep(std::time::Duration::from_secs(1)).await,
             }
@@ -274,10 +276,10 @@ impl Import {
     }
 }
 
-/// The report of a pass, whose source may have ended too early.
+/// Completes the report of a pass with the result of reading the source, which may have ended prematurely.
 ///
 /// # Errors
-/// The source has handed over nothing.
+/// The source failed before producing any item.
 pub(crate) fn with_end_of(read: Result<(), Failure>, mut report: Report) -> Result<Report, Failure> {
     match read {
         Err(error) if report.is_empty() => Err(error),
@@ -304,7 +306,8 @@ pub(crate) async fn configs_of(
     Ok(there)
 }
 
-/// The result of reading a source. If the receiver wanted no more, it knows why.
+/// Converts the result of reading a source. A closed channel is not an error here, because the receiver reports the
+/// cause.
 pub(crate) fn stopped(read: Result<(), SourceError>) -> Result<(), Failure> {
     match read {
         Ok(()) | Err(SourceError::Stopped) => Ok(()),

@@ -9,7 +9,7 @@ use crate::arguments;
 pub use crate::arguments::Refusal;
 use engine::settings::{self, Settings};
 
-/// What the command line asks for.
+/// The action that the command line requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Action {
@@ -17,16 +17,16 @@ pub enum Action {
     Serve,
     /// Print the settings in effect.
     PrintSettings,
-    /// Carry out a command, such as `config get`. Only the program `rnacos` does that.
+    /// Run a command, such as `config get`. Only the `rnacos` binary does that.
     Command,
 }
 
-/// A parsed command line, with the settings for it.
+/// A parsed command line and the resulting settings.
 #[derive(Clone, Debug)]
 pub struct Invocation {
     /// The requested action.
     pub action: Action,
-    /// The settings for it.
+    /// The effective settings.
     pub settings: Settings,
     /// Warnings about unknown names and settings without effect.
     pub warnings: Vec<String>,

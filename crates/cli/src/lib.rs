@@ -1,9 +1,9 @@
 //! The command line of rnacos. Without a command, the program is the server; the commands use a running server over HTTP or
 //! gRPC, or work on files.
 //!
-//! [`start`] reads the command line and the settings, and carries the command out. `arguments` has all commands and flags
-//! with their help. Each other module is a command or a group of them, or something that they share: the `client`, their
-//! `output`, the questions to `confirm`, and the `exit` codes.
+//! [`start`] reads the command line and the settings, and runs the command. `arguments` defines all commands and flags
+//! with their help. Every other module implements a command or a group of commands, or a shared part: the `client`, the
+//! `output`, the `confirm` prompts, and the `exit` codes.
 
 mod advice;
 mod ai;
@@ -60,13 +60,13 @@ use engine::terminal::{complain, print};
 pub enum Start {
     /// Run the server.
     Server(Box<Loaded>),
-    /// Run a throw-away server. The settings name neither its folder nor free ports; [`Dev`] adds them.
+    /// Run a throwaway server. The settings include neither its data directory nor free ports; [`Dev`] adds them.
     Dev(Box<Loaded>, Dev),
     /// Exit with this code.
     End(ExitCode),
 }
 
-/// Reads the command line of this process, and carries out the command in it.
+/// Parses the command line of this process and runs the command.
 pub fn start() -> Start {
     let invocation = match arguments::from_process() {
         Ok(invocation) => invocation,
@@ -96,7 +96,8 @@ fn refused(refusal: Refusal) -> ExitCode {
     match refusal {
         Refusal::CommandLine(error) => {
             let is_help = !error.use_stderr();
-            // A reader that stops early, as `head` does, is not a failure, and nothing can be said about any other.
+            // A reader that closes the pipe early, as `head` does, is not a failure, and other write errors cannot be
+            // reported.
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }
@@ -113,7 +114,7 @@ enum Failure {
     Backup(#[from] BackupError),
     #[error("{0}")]
     NotDone(String),
-    /// It is not known whether the command was or will be carried out.
+    /// It is unknown whether the command took effect or still will.
     #[error("{0}")]
     Unknown(String),
 }
@@ -132,12 +133,12 @@ fn run(mut command: Command, mut settings: Settings, selection: &Selection, json
         Ok(runtime) => runtime,
         Err(error) => return refuse(error),
     };
-    // If the output of a change to the cluster is lost, the command can be repeated.
+    // If the output of a cluster change is lost, the command can safely be retried.
     let without_output = match command {
         Command::Cluster(_) => Exit::Unknown,
         _ => Exit::NotDone,
     };
-    // Standard output is the data itself, and a document must not be appended to a part of it.
+    // Standard output carries the data itself, so a JSON error must not be appended to partial data.
     let is_streamed = match &command {
         Command::Backup(command) => command.file.as_deref() == Some(Path::new("-")),
         _ => false,
@@ -149,7 +150,7 @@ fn run(mut command: Command, mut settings: Settings, selection: &Selection, json
     end(result, without_output, json && !is_streamed)
 }
 
-/// Finds the server of a command.
+/// Resolves the target server of a command.
 fn select(command: &mut Command, settings: &mut Settings, selection: &Selection) -> Result<(), Failure> {
     let directory = format!("the data directory {}", settings.storage.dir.display());
     match command {
@@ -204,8 +205,8 @@ async fn carry_out(command: Command, settings: &Settings, selection: &Selection)
     }
 }
 
-/// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be written.
-/// With `json`, a failure also prints a document.
+/// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be
+/// written. With `json`, a failure also prints a JSON document.
 fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
     let output = result.unwrap_or_else(|failure| Output {
         exit: if matches!(failure, Failure::Unknown(_)) {

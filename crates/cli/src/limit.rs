@@ -27,7 +27,7 @@ pub(super) async fn run(command: &LimitCommand, settings: &Settings) -> CommandR
 async fn list(mut context: Context) -> CommandResult {
     let found = context.client.own(Method::GET, PATH, &[]).await?;
     let rows = found.as_array().into_iter().flatten().map(|one| {
-        // `-` stands for nothing, so that scripts can split rows at blanks.
+        // Empty cells are printed as `-`, so that scripts can split rows on whitespace.
         let cell = |name: &str| match &one[name] {
             Value::String(text) if !text.is_empty() => text.clone(),
             Value::Number(number) => number.to_string(),

@@ -72,7 +72,7 @@ async fn set(
             .noting(Some(format!("rnacos: {why}")))
             .no_if(true));
     }
-    // With a new duration, instances that are taken out already are included, to change their end time.
+    // With a new duration, instances that are already offline are included, to update their end time.
     let differ = |it: &&Placed| it.is_taken_out == is_enabled || time.is_some();
     let chosen: Vec<_> = found.iter().filter(differ).collect();
     let mut count = context.client.enable(&chosen, is_enabled, time).await?;

@@ -1,4 +1,4 @@
-//! `rnacos completions` and `rnacos man`: texts made from the grammar of the command line.
+//! `rnacos completions` and `rnacos man`: output generated from the command-line definition.
 
 use crate::arguments::{grammar, shown_grammar};
 use crate::{CommandResult, Failure, Output};

@@ -75,7 +75,7 @@ async fn list(mut context: Context) -> CommandResult {
     ))
 }
 
-/// Refuses a namespace that is not listed and has no configs: its id is probably mistyped.
+/// Rejects a namespace that is not listed and has no configs, because its ID is probably mistyped.
 pub(crate) async fn must_exist(context: &mut Context, id: &str) -> Result<(), Failure> {
     // A user who may not list namespaces can still use one.
     if is_known(context, id).await.unwrap_or(true) || context.client.config_count(id).await? > 0 {
@@ -88,7 +88,7 @@ pub(crate) async fn must_exist(context: &mut Context, id: &str) -> Result<(), Fa
 
 async fn remove(mut context: Context, id: &str) -> CommandResult {
     let all = context.client.namespaces().await?;
-    // Some servers delete a namespace that does not exist, and are content.
+    // Some servers report success when deleting a nonexistent namespace.
     let Some(there) = all.into_iter().find(|it| it.id == *id) else {
         return Err(Failure::NotDone(format!("namespace {id} not found")));
     };
@@ -139,7 +139,7 @@ fn texts(list: &Value) -> Vec<&str> {
         .collect()
 }
 
-/// Sets the rule for a pattern. The others stay.
+/// Sets the approval rule for one pattern. Other rules are unchanged.
 async fn set_approvals(
     mut context: Context,
     id: &str,
@@ -223,7 +223,8 @@ fn requirements(id: &str, rules: &[Value]) -> String {
     }
 }
 
-/// Who could approve the rule at this position, what no rule covers, and the warnings. Servers of version 0.3 tell none of it.
+/// Describes the possible approvers for the rule at index `at`, the configs that no rule covers, and any warnings.
+/// Version 0.3 servers return none of this.
 fn outlook(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
     let (approvers, left_open) = (texts(&meant["approvers"][at]), texts(&meant["leftOpen"]));

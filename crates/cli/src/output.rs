@@ -1,4 +1,4 @@
-//! Output of commands: sentences, tables and JSON.
+//! Output of commands: messages, tables and JSON.
 
 use std::fmt::Display;
 use std::sync::{Mutex, PoisonError};
@@ -15,15 +15,16 @@ use engine::terminal::complain;
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     pub(crate) text: Vec<u8>,
-    /// [`Exit::NotDone`] if nothing failed but the answer is no, for example because `config diff` found differences.
+    /// [`Exit::NotDone`] if nothing failed but the result is negative, for example because `config diff` found
+    /// differences.
     pub(crate) exit: Exit,
-    /// Id of the release that the command has made.
+    /// ID of the release that the command created.
     pub(crate) release: Option<u64>,
     /// A line for standard error that explains an empty result.
     pub(crate) note: Option<String>,
 }
 
-/// The warnings of this process.
+/// The warnings that this process has printed.
 static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Prints a warning on standard error, unless it was printed before. The JSON result of a write repeats it.
@@ -55,7 +56,7 @@ impl Output {
         }
     }
 
-    /// A sentence for the user, or the same as JSON.
+    /// A success message, as plain text or JSON.
     pub(crate) fn done(json: bool, sentence: impl Into<String>) -> Output {
         let sentence = sentence.into();
         if json {
@@ -65,13 +66,13 @@ impl Output {
     }
 
     pub(crate) fn json(value: &impl Serialize) -> Output {
-        // Cannot fail, since all keys are texts.
+        // Cannot fail, since all keys are strings.
         let mut text = serde_json::to_vec_pretty(value).unwrap_or_default();
         text.push(b'\n');
         Output::text(text)
     }
 
-    /// Sets the exit code to 1 if the answer is no.
+    /// Sets the exit code to 1 if the result is negative.
     pub(crate) fn no_if(self, is_no: bool) -> Output {
         let exit = if is_no { Exit::NotDone } else { self.exit };
         Output { exit, ..self }
@@ -106,14 +107,14 @@ impl Output {
     }
 }
 
-/// A number with its noun: "1 config", "2 configs".
+/// Formats a count with its noun: "1 config", "2 configs".
 pub(crate) fn counted(count: impl ToString, noun: &str) -> String {
     let count = count.to_string();
     let ending = if count == "1" { "" } else { "s" };
     format!("{count} {noun}{ending}")
 }
 
-/// A text in an answer of the server; empty if there is none.
+/// Returns a string field of a server response; empty if it is missing.
 pub(crate) fn field(value: &Value, name: &str) -> String {
     let text = value.get(name).and_then(Value::as_str);
     text.unwrap_or_default().to_owned()
@@ -155,17 +156,17 @@ fn push_row<const N: usize>(text: &mut String, row: [&str; N], widths: [usize; N
     text.push('\n');
 }
 
-/// Number of columns that a cell takes in a terminal. A Chinese character takes two.
+/// Returns the display width of a cell in terminal columns. A Chinese character takes two.
 fn width_of(cell: &str) -> usize {
-    // Measuring takes much longer, and long tables have hundreds of thousands of cells.
+    // Fast path: computing the Unicode width is much slower, and long tables have hundreds of thousands of cells.
     if cell.is_ascii() {
         return cell.len();
     }
     one_line(cell).width()
 }
 
-/// Makes a text from the server safe for a terminal: control characters are replaced, so it cannot move the cursor or
-/// begin a new line.
+/// Sanitizes a string from the server for a terminal: control characters are replaced, so it cannot move the cursor or
+/// start a new line.
 pub(crate) fn one_line(text: &str) -> String {
     let mut line = String::new();
     push_one_line(&mut line, text);
@@ -173,7 +174,7 @@ pub(crate) fn one_line(text: &str) -> String {
 }
 
 fn push_one_line(line: &mut String, text: &str) {
-    // Without an early end the compiler makes this loop check many bytes at once.
+    // Without an early exit, the compiler vectorizes this loop.
     let is_plain = text
         .bytes()
         .fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(&byte));

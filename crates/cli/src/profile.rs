@@ -1,4 +1,4 @@
-//! Profiles of the command line: where servers are and who asks, in files of KEY=VALUE lines.
+//! CLI profiles: server addresses and credentials, stored in files of KEY=VALUE lines.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -9,7 +9,7 @@ use domain::model::nearest;
 use engine::platform::{self, HOME_VARIABLE};
 use engine::settings::{boolean, parse_env_file};
 
-/// The folder of the profiles: `$XDG_CONFIG_HOME/rnacos`, else `~/.config/rnacos`.
+/// The profile directory: `$XDG_CONFIG_HOME/rnacos`, or else `~/.config/rnacos`.
 fn folder() -> Option<PathBuf> {
     let set = |name| {
         std::env::var_os(name)
@@ -20,7 +20,7 @@ fn folder() -> Option<PathBuf> {
     base.map(|base| base.join("rnacos"))
 }
 
-/// The editor of whoever runs the command: $VISUAL, $EDITOR or that of the system.
+/// The user's editor: `$VISUAL`, `$EDITOR` or the system default.
 pub(crate) fn editor() -> String {
     let chosen = ["VISUAL", "EDITOR"]
         .iter()
@@ -38,7 +38,7 @@ pub(crate) fn url_variable() -> Option<String> {
 /// Reads a profile.
 ///
 /// # Errors
-/// There is none of that name, others can read it, or a line makes no sense.
+/// The profile does not exist, is readable by other users, or has an invalid line.
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
     let folder =
         folder().ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
@@ -80,10 +80,10 @@ const VARIABLES: [&str; 9] = [
     "RNACOS_PROTECTED",
 ];
 
-/// Reads a profile, and warns of its unknown variables. `has_url` tells whether `--url` selects the server.
+/// Reads a profile, and warns about unknown variables in it. `has_url` is true if `--url` selects the server.
 ///
 /// # Errors
-/// As [`read`]; it has no URL, or an invalid value.
+/// Same as [`read`]. Also fails if the profile has no URL or an invalid value.
 pub(crate) fn read_checked(name: &str, has_url: bool) -> Result<BTreeMap<String, String>, String> {
     let mut values = read(name)?;
     for unknown in values

@@ -1,4 +1,4 @@
-//! Shows the progress of long work on the terminal. Output that goes to a file or another program is not changed.
+//! Shows a progress bar for long operations on the terminal. Redirected output is not affected.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::RecvTimeoutError;
@@ -7,9 +7,9 @@ use std::time::Duration;
 use indicatif::style::TemplateError;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// Shorter work shows no bar.
+/// Delay before the bar appears, so that short operations show none.
 const QUIET: Duration = Duration::from_millis(500);
-/// Interval at which a bar follows work in another thread.
+/// Refresh interval of a bar that tracks work on another thread.
 const TICK: Duration = Duration::from_millis(100);
 
 /// Unit of a progress bar.
@@ -25,17 +25,17 @@ pub(super) enum Unit {
 pub(super) struct Progress(ProgressBar);
 
 impl Progress {
-    /// `all` is `None` if the total is not known.
+    /// Creates a bar. `all` is the total, or `None` if it is unknown.
     pub(super) fn new(all: Option<u64>, unit: Unit) -> Progress {
         let bar = ProgressBar::with_draw_target(all, ProgressDrawTarget::hidden());
         Progress(match style(all.is_some(), unit) {
             Ok(style) => bar.with_style(style),
-            // The test excludes this. The default style is readable, too.
+            // Unreachable, as a test verifies. The default style is an acceptable fallback.
             Err(_) => bar,
         })
     }
 
-    /// Sets what is done so far.
+    /// Sets the current position.
     pub(super) fn is_at(&self, done: u64) {
         self.0.set_position(done);
         // This stays hidden if stderr is not a terminal.
@@ -44,12 +44,12 @@ impl Progress {
         }
     }
 
-    /// Counts one more.
+    /// Advances the position by one.
     pub(super) fn step(&self) {
         self.is_at(self.0.position() + 1);
     }
 
-    /// Runs `work`, and shows meanwhile how many bytes it has read of so many.
+    /// Runs `work` while showing how many of `all` bytes it has `read`.
     pub(super) fn beside<T>(all: u64, read: &AtomicU64, work: impl FnOnce() -> T) -> T {
         let (ended, end) = std::sync::mpsc::channel::<()>();
         std::thread::scope(|scope| {

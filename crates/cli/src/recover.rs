@@ -1,4 +1,4 @@
-//! `rnacos recover …`: inspects or repairs the data folder of a stopped node. Repairs can lose data, so the operator
+//! `rnacos recover …`: inspects or repairs the data directory of a stopped node. Repairs can lose data, so the operator
 //! must confirm them.
 
 use std::path::Path;
@@ -13,8 +13,8 @@ use crate::{CommandResult, Failure, Output};
 use domain::state::{LAYOUT, State};
 use engine::terminal::{complain, print};
 
-/// Prints what the folder contains and what is wrong with it. For a repair, it then asks for confirmation and carries
-/// it out. A repair succeeds only if the node can start afterwards, and has data.
+/// Prints the contents and problems of the data directory. For a repair, then asks for confirmation and performs it. A
+/// repair succeeds only if the node can start afterwards and has data.
 pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandResult {
     // With JSON, standard output has only the result.
     let show = |text: &str| match json {
@@ -71,7 +71,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     }
 }
 
-/// Returns the report.
+/// Performs the repair and returns its report.
 fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
     match command {
         RecoverCommand::ForceSingle { with_log, .. } => {
@@ -92,7 +92,8 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
     }
 }
 
-/// Opens the folder and loads the state as a start does. Returns the last index of the log, which is 0 for an empty node.
+/// Opens the data directory and loads the state, as at startup. Returns the last log index, which is 0 for an empty
+/// node.
 fn trial_start(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
     let folder = Folder::open(dir)?;
     if folder.stage()? != Stage::Formed {

@@ -1,4 +1,4 @@
-//! Tells the user what has become of a release.
+//! Reports the outcome of a release to the user.
 
 use crate::output::{result_json, warn};
 use crate::{Context, Failure, Output};
@@ -6,7 +6,7 @@ use client::{Released, Route};
 use domain::model::date_time;
 use engine::terminal::complain;
 
-/// The end of a sentence about a release that becomes a proposal: its number, if it has one, and its time.
+/// Message suffix for a release that becomes a proposal: the proposal ID, if any, and its scheduled time.
 pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
     let more: String = released
         .more_proposals
@@ -20,7 +20,7 @@ pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
     number.unwrap_or_default() + &when.unwrap_or_default()
 }
 
-/// The output of a command that has made a release. Warnings go to standard error.
+/// The output of a command that created a release. Warnings go to standard error.
 pub(crate) fn output(context: &Context, sentence: String, released: &Released) -> Output {
     released.warnings.iter().for_each(warn);
     if !context.json {
@@ -38,7 +38,7 @@ pub(crate) fn output(context: &Context, sentence: String, released: &Released) -
     Output::json(&done)
 }
 
-/// As [`output`], for a release of many things. `shown` has a line for each of them, and then their numbers.
+/// Like [`output`], for a release of many items. `shown` has one line for each item, followed by the counts.
 pub(crate) fn summary(context: &Context, mut shown: String, released: &Released, route: &Route) -> Output {
     if released.proposal.is_some() || (released.is_dry_run && route.is_later()) {
         let verb = if released.is_dry_run {
@@ -57,7 +57,7 @@ pub(crate) fn summary(context: &Context, mut shown: String, released: &Released,
     }
 }
 
-/// The result of a dry run on a server that has none.
+/// The result of a dry run on a server that does not support dry runs.
 pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
     if route.needs_login() {
         return Err(lacks_route());
@@ -72,7 +72,7 @@ pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
     })
 }
 
-/// The failure for a route that the server does not have.
+/// The error for a publish route that the server does not support.
 pub(crate) fn lacks_route() -> Failure {
     Failure::NotDone(
         "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),

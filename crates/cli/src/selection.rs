@@ -1,5 +1,5 @@
-//! Makes sure that a command reaches the server that the user has selected. A URL, a profile, a data directory and a port
-//! each select one, and not every command uses all of them. None of them is ignored without a warning.
+//! Ensures that a command reaches the server that the user selected. A URL, a profile, a data directory and a port can
+//! each select a server, and not every command uses all of them. None of them is ignored without a warning.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
@@ -19,7 +19,7 @@ const HTTP_PORT: [&str; 1] = ["RNACOS_HTTP_PORT"];
 pub(crate) struct Selection {
     /// The value of `--url`, or of its variable for a command that has the flag.
     pub(crate) url: Option<String>,
-    /// The same for `--profile`.
+    /// The value of `--profile`, or of its variable for a command that has the flag.
     pub(crate) profile: Option<String>,
     /// Settings that are given as flags.
     pub(crate) flags: BTreeMap<String, String>,
@@ -29,10 +29,10 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    /// For a command that uses the HTTP API. Sets the address of the local node in the settings.
+    /// Selects the server for a command that uses the HTTP API. Stores the address of the local node in the settings.
     ///
     /// # Errors
-    /// A flag selects a node that is not running, or another one than the URL.
+    /// A flag selects a node that is not running, or a different node than the URL.
     pub(crate) fn select_server(&self, settings: &mut Settings) -> Result<(), Failure> {
         self.warn_of_unused_variables();
         let directory = settings.storage.dir.clone();
@@ -93,7 +93,7 @@ impl Selection {
         }
     }
 
-    /// For a command that does not use the HTTP API. `instead` says what it uses.
+    /// Warns if a URL is given to a command that does not use the HTTP API. `instead` describes what the command uses.
     pub(crate) fn warn_of_unused_url(&self, instead: &str) {
         for (name, value) in [("RNACOS_URL", &self.url), ("RNACOS_PROFILE", &self.profile)] {
             if value.is_some() || self.environment.get(name).is_some_and(|value| !value.is_empty()) {
@@ -102,7 +102,7 @@ impl Selection {
         }
     }
 
-    /// For a command that talks to a node through its data directory.
+    /// Checks the selection for a command that talks to a node through its data directory.
     ///
     /// # Errors
     /// `--http-port` selects another node.
@@ -147,8 +147,8 @@ impl Selection {
         }
     }
 
-    /// Fails if one of these settings is a flag. A variable or a file may be meant for a server in the same environment,
-    /// so those only get a warning.
+    /// Fails if one of these settings is given as a flag. An environment variable or a settings file may be meant for a
+    /// server in the same environment, so those only cause a warning.
     fn reject(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
         if self.is_flag(names) {
             return Err(Failure::NotDone(format!("{why}; {advice}")));
@@ -218,7 +218,7 @@ pub(crate) fn reachable(ip: IpAddr) -> IpAddr {
     }
 }
 
-/// Whether a URL leads to the local node that listens on this address. An invalid URL is reported later.
+/// Whether a URL points to the local node that listens on this address. An invalid URL is reported later.
 fn is_at(url: &str, node: SocketAddr) -> bool {
     let Ok(url) = client::nacos_url(url) else {
         return true;

@@ -78,7 +78,7 @@ async fn drop_kept(mut context: Context) -> CommandResult {
     ))
 }
 
-/// The server answers "ok" whether or not there is such a persistent instance, so this looks first.
+/// The server responds "ok" even if the persistent instance does not exist, so this checks first.
 async fn deregister(
     mut context: Context,
     name: &ServiceName,
@@ -146,7 +146,7 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
             .noting(note)
             .no_if(found.is_empty()));
     }
-    // Instances of another registry stand apart, after those of this cluster.
+    // Instances of another registry are listed separately, after those of this cluster.
     found.sort_by(|one, other| one.site.cmp(&other.site));
     let rows = found.iter().map(|it| {
         let [address, state, weight, cluster, metadata] = row(it);

@@ -1,6 +1,6 @@
-//! `rnacos user`, `rnacos role` and `rnacos permission`: managing users and their permissions, and setting a new
-//! password for an administrator who has lost it. These commands only work on the machine of a running node, through
-//! its data folder; see `local_command`.
+//! `rnacos user`, `rnacos role` and `rnacos permission`: manage users and their permissions, and reset a lost
+//! administrator password. These commands work only on the machine of a running node, through its data directory; see
+//! `local_command`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,12 +17,12 @@ use engine::clock;
 use engine::local_command::{self, LocalAnswer, LocalCommand, NOT_FOUND, WARNING};
 use engine::settings::Settings;
 
-/// Time limit for the answer. A change needs a majority of the nodes.
+/// Timeout for the node's response. A change needs a majority of the nodes.
 const WITHIN: Duration = Duration::from_secs(15);
-/// Interval of the checks for the answer, and for the end of other commands.
+/// Interval for polling for the response, and for other commands to finish.
 const POLL_EVERY: Duration = Duration::from_millis(5);
 
-/// Carries out `rnacos user …`.
+/// Runs `rnacos user …`.
 pub(crate) fn user(Local { command, json }: Local<UserCommand>, settings: &Settings) -> CommandResult {
     let password = |from_input| password(from_input, settings.access.strong_passwords);
     let prepared = match command {
@@ -48,7 +48,7 @@ pub(crate) fn user(Local { command, json }: Local<UserCommand>, settings: &Setti
     run(&request, made, &settings.storage.dir, json, false)
 }
 
-/// Carries out `rnacos role …`.
+/// Runs `rnacos role …`.
 pub(crate) fn role(Local { command, json }: Local<RoleCommand>, settings: &Settings) -> CommandResult {
     let must_exist = matches!(command, RoleCommand::Remove { existence, .. } if existence.must_exist);
     let request = match command {
@@ -60,7 +60,7 @@ pub(crate) fn role(Local { command, json }: Local<RoleCommand>, settings: &Setti
     run(&request, None, &settings.storage.dir, json, must_exist)
 }
 
-/// Carries out `rnacos permission …`.
+/// Runs `rnacos permission …`.
 pub(crate) fn permission(
     Local { command, json }: Local<PermissionCommand>,
     settings: &Settings,
@@ -144,7 +144,7 @@ fn run(
     }
 }
 
-/// Requests an administrator's token from the node with this data folder. This requires write access to the folder.
+/// Requests an administrator token from the node with this data directory. Requires write access to the directory.
 pub(crate) fn ticket(folder: &Path) -> Option<String> {
     let why = match ask(&LocalCommand::Ticket, folder) {
         Ok(Some(LocalAnswer::Done(lines))) => return lines.into_iter().next(),
@@ -153,7 +153,7 @@ pub(crate) fn ticket(folder: &Path) -> Option<String> {
             folder.display()
         ),
         Err(why) if folder.is_dir() => why,
-        // Without a folder, this is probably not the machine of the node.
+        // If the directory does not exist, the node probably runs on another machine.
         _ => return None,
     };
     engine::terminal::complain(format!(
@@ -162,7 +162,7 @@ pub(crate) fn ticket(folder: &Path) -> Option<String> {
     None
 }
 
-/// Sends a request and returns the node's answer; `None` if there was none in time.
+/// Sends a request and returns the node's response; `None` on timeout.
 fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, String> {
     if !folder.is_dir() {
         return Err(format!(
@@ -173,7 +173,7 @@ fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, Str
     }
     let failed = |error: std::io::Error| format!("data directory {}: {error}", folder.display());
     let begun = clock::now();
-    // Held until the answer is read: a second command waits for the first.
+    // Held until the response is read, so that a second command waits for the first.
     let _reserved = loop {
         match local_command::reserve(folder).map_err(failed)? {
             Some(reserved) => break reserved,
@@ -209,7 +209,7 @@ fn password(from_input: bool, strong: bool) -> Result<(String, Option<String>), 
     Ok((hash.expose().to_owned(), made))
 }
 
-/// The password from standard input, without the line ending and without the byte order mark that Windows may add.
+/// Reads the password from standard input, without the line ending and the byte order mark that Windows may add.
 fn given() -> Result<String, String> {
     let text = read_text(Path::new("-"))
         .map_err(|failure| failure.to_string())?

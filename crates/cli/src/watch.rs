@@ -13,7 +13,7 @@ use domain::model::address;
 use domain::model::{Md5, date_time};
 use engine::{clock, terminal};
 
-/// Pause before reconnecting.
+/// Delay before reconnecting.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// A watched config or service, and the output of its changes.
@@ -32,7 +32,7 @@ trait WatchTarget {
     /// The kind of gRPC connection: for configs or for services.
     const MODULE: Module;
 
-    /// Reads the current version and begins to listen.
+    /// Reads the current version and starts listening.
     async fn begin(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure>;
     /// Handles a notification.
     async fn take(&mut self, news: News, client: &mut Client, on: &mut Listening) -> Result<(), Failure>;
@@ -105,7 +105,7 @@ pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -
 
 /// The content of the config; `None` if it does not exist.
 impl Target<'_, Option<String>> {
-    /// Reads the config and listens, and repeats this if it has changed in between.
+    /// Reads the config and registers a listener. Repeats if the config changed in between.
     async fn catch_up(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure> {
         loop {
             let text = client.config(self.key).await?.map(|config| config.content);

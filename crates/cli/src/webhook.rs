@@ -73,7 +73,7 @@ async fn checked(context: Context, change: &HookArguments) -> Result<Context, Fa
     context.in_namespaces(id.as_slice()).await
 }
 
-/// The parameters for what was given.
+/// Returns the request parameters for the arguments that were given.
 fn fields(change: &HookArguments) -> Vec<(&'static str, String)> {
     let HookArguments {
         name,

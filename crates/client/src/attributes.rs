@@ -7,13 +7,13 @@ use super::text;
 use domain::model;
 use domain::model::ConfigType;
 
-/// The attributes of a config. Empty texts mean that there is no value.
+/// The attributes of a config. An empty string means that the attribute is not set.
 ///
 /// Each function that copies them destructures the whole struct, so that a new attribute cannot be forgotten.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Attributes {
-    /// Name of its type.
+    /// Name of the config type.
     pub kind: String,
     /// Description.
     pub description: String,
@@ -28,8 +28,8 @@ pub struct Attributes {
     pub effect: String,
     /// `schema`
     pub schema: String,
-    /// The key with which a client encrypted the text, itself encrypted. Without it no client can read the text. `None` if
-    /// it is not known whether there is one.
+    /// The encrypted data key that a client used to encrypt the content. No client can decrypt the content without it.
+    /// `None` if it is unknown whether the config has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub encrypted_data_key: Option<String>,
 }
@@ -61,7 +61,7 @@ impl From<&model::Attributes> for Attributes {
 }
 
 impl Attributes {
-    /// The same as this server stores them. A missing type follows from the data id.
+    /// Converts the attributes to the form that rnacos stores. A missing type is inferred from the Data ID.
     pub fn stored(&self, data_id: &str) -> model::Attributes {
         let Attributes {
             kind,
@@ -89,7 +89,7 @@ impl Attributes {
         }
     }
 
-    /// Reads the attributes from an answer of API v3 or v1.
+    /// Parses the attributes from an API v3 or v1 response.
     pub(super) fn of(row: &Value) -> Attributes {
         Attributes {
             kind: text(row, &["type"]),
@@ -126,7 +126,7 @@ impl Attributes {
         }
     }
 
-    /// The form fields of a publish, without empty ones. Only the name of the tags depends on the API.
+    /// The non-empty form fields of a publish request. Only the name of the tags field depends on the API version.
     pub(super) fn fields(&self, tags_name: &'static str) -> Vec<(&'static str, &str)> {
         let Attributes {
             kind,
@@ -152,8 +152,8 @@ impl Attributes {
         all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
 
-    /// These attributes, and those of `other` where there is no value. A copy thus brings what its source has, and deletes
-    /// no description or tag of its target. An empty key is a value, because the key belongs to the text.
+    /// Fills unset attributes from `other`, so that a copy transfers the attributes of its source without deleting the
+    /// description or tags of its target. An empty data key counts as set, because the key belongs to the content.
     #[must_use]
     pub fn or(self, other: &Attributes) -> Attributes {
         let Attributes {
@@ -179,7 +179,7 @@ impl Attributes {
         }
     }
 
-    /// Names of the attributes that differ, as people know them.
+    /// User-facing names of the attributes that differ.
     pub fn differences(&self, other: &Attributes) -> Vec<&'static str> {
         let Attributes {
             kind,
@@ -207,7 +207,7 @@ impl Attributes {
             .collect()
     }
 
-    /// Whether a client encrypted the text.
+    /// Whether the content was encrypted by a client.
     pub fn is_encrypted(&self) -> bool {
         self.encrypted_data_key
             .as_ref()

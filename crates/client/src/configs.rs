@@ -9,7 +9,7 @@ use super::transport::Asked;
 use super::{Attributes, Client, ClientError, HttpAnswer, Key, NO_PLACE_FOR_KEYS, Result, is_cipher, text};
 use domain::model::Md5;
 
-/// MD5 that no content has. Servers compare it only if the config exists.
+/// An MD5 that matches no content. Servers compare it only if the config exists.
 const MD5_OF_NOTHING: &str = "00000000000000000000000000000000";
 
 /// A config.
@@ -20,36 +20,36 @@ pub struct Config {
     pub content: String,
     /// MD5 of the content, as the server compares it.
     pub md5: String,
-    /// What it has beside the content.
+    /// Attributes of the config.
     #[serde(flatten)]
     pub attributes: Attributes,
-    /// Whether the server has decrypted the content. The MD5 is still that of the cipher text, and there is no key. See
-    /// [`Client::encrypted`].
+    /// Whether the server decrypted the content. If so, the MD5 is still that of the ciphertext, and there is no data
+    /// key. See [`Client::encrypted`].
     #[serde(skip)]
     pub is_decrypted: bool,
 }
 
 impl Config {
-    /// Whether the stored text has this MD5, or the decrypted one.
+    /// Whether the stored or the decrypted content has this MD5.
     pub fn has_md5(&self, md5: &str) -> bool {
         self.md5 == md5 || Md5::of(self.content.as_bytes()).to_string() == md5
     }
 }
 
-/// Version that must be there for a publish to succeed.
+/// Precondition on the current version that must be met for a publish to succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Condition<'a> {
-    /// Any, or none.
+    /// No precondition.
     #[default]
     Any,
-    /// The one with this MD5.
+    /// The current version must have this MD5.
     Md5(&'a str),
-    /// None: the config must not exist.
+    /// The config must not exist.
     Absent,
 }
 
 impl Condition<'_> {
-    /// The value of the header `casMd5`. Nacos reads it only there.
+    /// The value of the `casMd5` header. Nacos accepts it only as a header.
     fn header(&self) -> Option<&str> {
         match self {
             Condition::Any => None,
@@ -72,11 +72,11 @@ impl Condition<'_> {
 pub struct NewConfig<'a> {
     /// Content of the config.
     pub content: &'a str,
-    /// What it has beside the content. The server deletes what is missing here.
+    /// Attributes of the config. The server deletes attributes that are not set here.
     pub attributes: &'a Attributes,
-    /// Message for the history.
+    /// Change message, recorded in the history.
     pub message: &'a str,
-    /// What must be there.
+    /// Precondition on the current version.
     pub condition: Condition<'a>,
 }
 
@@ -89,7 +89,7 @@ pub(super) fn modern<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static 
 }
 
 pub(super) fn old<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
-    // Nacos 1 and 2 use an empty id for the default namespace.
+    // Nacos 1 and 2 use an empty ID for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
 }
@@ -98,7 +98,7 @@ impl Client {
     /// Reads a config; `None` if it does not exist.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn config(&mut self, key: Key<'_>) -> Result<Option<Config>> {
         let found = match self
             .modern(Method::GET, "/v3/admin/cs/config", &modern(key))
@@ -128,7 +128,8 @@ impl Client {
     /// Publishes a config.
     ///
     /// # Errors
-    /// [`ClientError::Conflict`] if another version is there than expected; a refusal, or no answer.
+    /// [`ClientError::Conflict`] if the current version is not the expected one. Also fails if the server rejects the
+    /// request or does not respond.
     pub async fn publish(&mut self, key: Key<'_>, new: NewConfig<'_>) -> Result<()> {
         let condition = new.condition.header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
@@ -139,7 +140,8 @@ impl Client {
             }
             params
         };
-        // Attributes that another server accepted may be longer than a new publish allows; `copy` says so.
+        // Attributes that another server accepted may exceed the length limits of a regular publish; `copy` marks them
+        // as copied.
         let params = [with(modern(key), "configTags"), vec![("copy", "true")]].concat();
         let done = self
             .modern_with(Asked {
@@ -152,8 +154,8 @@ impl Client {
         if let Some(done) = done {
             return is_done(&done, "failed to publish the config");
         }
-        // r-nacos and Nacos before 2.3 do not support conditions. Checking here leaves only a short time in which another
-        // change could be overwritten.
+        // r-nacos and Nacos before 2.3 do not support conditional publishing. Checking here narrows the window in which
+        // a concurrent change could be overwritten.
         self.check(key, new.condition).await?;
         if self.needs_grpc(new.attributes).await? {
             let fields = new.attributes.fields("config_tags");
@@ -173,12 +175,12 @@ impl Client {
             Err(error @ ClientError::Refused(_)) => error,
             Err(error) => return Err(error),
         };
-        // The refusal itself does not say whether it was for the condition.
+        // The error response does not say whether the precondition failed.
         self.check(key, new.condition).await?;
         Err(refused)
     }
 
-    /// Whether a config with these attributes must be published over gRPC, because API v1 would drop its key.
+    /// Whether a config with these attributes must be published over gRPC, because API v1 would drop its data key.
     pub(super) async fn needs_grpc(&mut self, attributes: &Attributes) -> Result<bool> {
         if !attributes.is_encrypted() {
             return Ok(false);
@@ -190,7 +192,7 @@ impl Client {
         }
     }
 
-    /// Checks whether the expected version is there.
+    /// Checks that the current version meets the precondition.
     async fn check(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
         if condition == Condition::Any || condition.allows(self.config(key).await?.as_ref()) {
             return Ok(());
@@ -203,7 +205,7 @@ impl Client {
     /// Deletes a config.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn delete_config(&mut self, key: Key<'_>) -> Result<()> {
         let done = self
             .modern(Method::DELETE, "/v3/admin/cs/config", &modern(key))
@@ -216,7 +218,7 @@ impl Client {
     }
 }
 
-/// Some requests answer `false` instead of a refusal.
+/// Some routes return `false` instead of an error.
 pub(super) fn is_done(answer: &Value, otherwise: &str) -> Result<()> {
     if *answer == Value::Bool(false) {
         return Err(ClientError::Refused(otherwise.to_owned()));
@@ -224,7 +226,7 @@ pub(super) fn is_done(answer: &Value, otherwise: &str) -> Result<()> {
     Ok(())
 }
 
-/// A config with its attributes, from API v3 or v1.
+/// Parses a config with its attributes from an API v3 or v1 response.
 pub(super) fn whole(found: &Value) -> Config {
     let content = text(found, &["content"]);
     let md5 = match text(found, &["md5"]) {
@@ -235,7 +237,7 @@ pub(super) fn whole(found: &Value) -> Config {
     let may_be_encrypted = attributes.is_encrypted() || is_cipher(&text(found, &["dataId"]));
     let is_decrypted = may_be_encrypted && md5 != Md5::of(content.as_bytes()).to_string();
     if is_decrypted {
-        // The server encrypts the text again when it is published without a key.
+        // The server encrypts the content again when it is published without a data key.
         attributes.encrypted_data_key = Some(String::new());
     }
     Config {
@@ -246,7 +248,7 @@ pub(super) fn whole(found: &Value) -> Config {
     }
 }
 
-/// r-nacos always answers with the content alone, and names its MD5.
+/// r-nacos always responds with the bare content and its MD5.
 fn is_content(answer: &HttpAnswer) -> bool {
     answer.headers.contains_key("content-md5")
 }

@@ -1,4 +1,4 @@
-//! Reads services and configs as an application does, through the routes of SDKs.
+//! Reads services and configs as an application does, through the SDK routes.
 
 use std::collections::BTreeSet;
 
@@ -9,22 +9,22 @@ use super::configs::{modern, old};
 use super::{Client, ClientError, FullInstance, Key, Product, Result, text};
 use domain::model::Md5;
 
-/// A config as an application gets it.
+/// A config as an application receives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Consumed {
-    /// There is none.
+    /// The config does not exist.
     Missing,
-    /// This machine gets a variant, which says nothing about the config.
+    /// This machine receives a gray version, so the stable version is unknown.
     Variant,
-    /// The MD5 of the text, and the one that the server names. They differ if it has decrypted the text.
+    /// The MD5 of the content and the MD5 that the server reports. They differ if the server decrypted the content.
     Text([Md5; 2]),
 }
 
 impl Client {
-    /// The instances that a consumer of a service gets, healthy or not.
+    /// The instances that a consumer of a service receives, healthy or not.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn consume_service(&mut self, key: Key<'_>, product: Product) -> Result<Vec<FullInstance>> {
         let (namespace, group, name) = key;
         let grouped = format!("{group}@@{name}");
@@ -32,7 +32,7 @@ impl Client {
         let hosts = match self.old_json(Method::GET, "/v1/ns/instance/list", &params).await {
             Ok(mut answer) => answer.get_mut("hosts").map(Value::take),
             Err(ClientError::NotFound(_) | ClientError::Refused(_)) if self.is_modern => {
-                // API v3 answers only with the clusters that are named.
+                // API v3 returns only the clusters that the request names.
                 let all = self.all_of_service(key, product).await?;
                 let clusters: BTreeSet<&str> = all.iter().map(|one| one.cluster.as_str()).collect();
                 let clusters = Vec::from_iter(clusters).join(",");
@@ -51,10 +51,10 @@ impl Client {
         Ok(hosts.map(|row| FullInstance::of(group, name, "", row)).collect())
     }
 
-    /// The config that an application on this machine gets.
+    /// The config that an application on this machine receives.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn consume_config(&mut self, key: Key<'_>) -> Result<Consumed> {
         match self.consume_existing(key).await {
             Err(ClientError::NotFound(_)) => Ok(Consumed::Missing),

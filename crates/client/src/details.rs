@@ -1,4 +1,4 @@
-//! Reads the variants of configs, and the lists of users, roles and permissions.
+//! Reads the gray versions of configs, and the lists of users, roles and permissions.
 
 use http::Method;
 use serde_json::{Value, json};
@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 use super::configs::{modern, old};
 use super::{Client, ClientError, Config, Key, Result, rows, text};
 
-/// A variant of a config.
+/// A gray version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variant {
-    /// Name of the variant.
+    /// Name of the gray version.
     pub name: String,
     /// The rule as JSON: `type`, `version`, `expr` and `priority`.
     pub rule: Value,
-    /// Content and attributes of the variant.
+    /// Content and attributes of the gray version.
     pub config: Config,
 }
 
@@ -27,7 +27,7 @@ fn variant(row: &Value) -> Option<Variant> {
     (!name.is_empty()).then_some(Variant { name, rule, config })
 }
 
-/// A beta variant in an answer of API v1.
+/// Parses a beta version from an API v1 response.
 fn beta(row: &Value) -> Option<Variant> {
     let addresses = text(row, &["betaIps"]);
     (!addresses.is_empty()).then(|| Variant {
@@ -59,10 +59,10 @@ impl AccessList {
 }
 
 impl Client {
-    /// The variants of a config, as far as the server lists them: Nacos only tells the one for some addresses (beta).
+    /// The gray versions of a config that the server lists. Nacos returns only the IP-based one (beta).
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn variants(&mut self, key: Key<'_>) -> Result<Vec<Variant>> {
         for path in ["/v3/admin/cs/config/gray", "/v3/admin/cs/config/beta"] {
             match self.modern(Method::GET, path, &modern(key)).await {
@@ -70,7 +70,7 @@ impl Client {
                 Ok(Some(row)) => return Ok(variant(&row).into_iter().collect()),
                 Ok(None) => break,
                 Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
-                // Not every version of API v3 has both routes, and Nacos needs a name for the first.
+                // Not every version of API v3 has both routes, and Nacos requires a name for the first.
                 Err(ClientError::Refused(text))
                     if path.ends_with("/gray") || text.contains("cannot do this") =>
                 {
@@ -86,7 +86,7 @@ impl Client {
         match self.old(Method::GET, "/v1/cs/configs", &params).await {
             Ok(answer) => {
                 let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-                // Nacos 1 and 2 tell a failure only in the body.
+                // Nacos 1 and 2 report a failure only in the body.
                 if body["code"] == 500 {
                     return Err(ClientError::Refused(text(&body, &["message"])));
                 }
@@ -100,7 +100,7 @@ impl Client {
     /// All rows of a list of users, roles or permissions.
     ///
     /// # Errors
-    /// The server does not have it or refuses it, or no answer.
+    /// The server does not have the list, rejects the request or does not respond.
     pub async fn access_list(&mut self, list: AccessList) -> Result<Vec<Value>> {
         let (modern, old) = list.paths();
         let mut found = Vec::new();

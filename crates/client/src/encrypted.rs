@@ -1,7 +1,7 @@
-//! Reads and writes encrypted configs as cipher text with its key.
+//! Reads and writes encrypted configs as ciphertext plus data key.
 //!
-//! A Nacos with an encryption plugin decrypts configs in all its answers to operators. Only the routes for SDKs give the
-//! stored text: gRPC, and the client API of Nacos 3.
+//! Nacos with an encryption plugin decrypts configs in all admin API responses. Only the SDK routes return the stored
+//! ciphertext: gRPC, and the client API of Nacos 3.
 
 use std::time::Duration;
 
@@ -13,33 +13,33 @@ use super::{Client, ClientError, Config, FOLLOWER, Key, Listening, Module, Resul
 use domain::model::Md5;
 use engine::clock;
 
-/// Time for which a gRPC port that did not answer is not tried again. Each attempt may take seconds.
+/// Delay before an unresponsive gRPC port is tried again. Each attempt may take seconds.
 const GRPC_RESTS: Duration = Duration::from_mins(1);
-/// Number of attempts to get the text. SDKs get a new one a moment later than operators.
+/// Number of attempts to fetch the ciphertext. New content reaches the SDK routes slightly later than the admin API.
 const ATTEMPTS: u32 = 5;
-/// Pause between these attempts.
+/// Delay between attempts to fetch the ciphertext.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Whether Nacos and its SDKs encrypt the config with this data id, if they have a plugin.
+/// Whether Nacos and its SDKs encrypt the config with this Data ID when an encryption plugin is installed.
 pub fn is_cipher(data_id: &str) -> bool {
     data_id.starts_with("cipher-")
 }
 
-/// A config as SDKs get it.
+/// A config as SDKs receive it.
 #[derive(Debug, Default)]
 struct Served {
     content: String,
     key: String,
-    /// Whether it is the beta variant, because this machine is among its addresses.
+    /// Whether this is the beta version, because this machine is among the beta IPs.
     is_beta: bool,
 }
 
 impl Client {
-    /// The config as it is stored: if the server has decrypted it, with its cipher text and key.
+    /// The config as stored. If the server decrypted it, fetches its ciphertext and data key.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] if no route gives the cipher text, [`ClientError::Conflict`] if the config was changed since
-    /// it was read.
+    /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
+    /// since it was read.
     pub async fn encrypted(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
         if !config.is_decrypted {
             return Ok(config);
@@ -97,7 +97,8 @@ impl Client {
         })
     }
 
-    /// Publishes cipher text as an SDK does. `fields` are the attributes with the key, and the audience of a variant.
+    /// Publishes ciphertext as an SDK does. `fields` are the attributes, including the data key, and the target clients
+    /// of a gray version.
     pub(super) async fn publish_over_grpc(
         &mut self,
         key: Key<'_>,
@@ -126,7 +127,8 @@ impl Client {
         }
     }
 
-    /// A connection for one request. It has the name of a follower, so that `follow finish` does not count it as an application.
+    /// Opens a connection for one request. It identifies itself as a sync client, so that `follow finish` does not
+    /// count it as an application.
     async fn connect(&mut self) -> Result<Listening> {
         if self.transport.http.route().proxy.is_some() {
             let why = "the server's gRPC port cannot be reached through a proxy";
@@ -146,7 +148,7 @@ impl Client {
     }
 }
 
-/// Nacos 2 has an empty id for the default namespace.
+/// Nacos 2 uses an empty ID for the default namespace.
 fn tenant<'a>((namespace, ..): Key<'a>) -> &'a str {
     if namespace == "public" { "" } else { namespace }
 }

@@ -1,5 +1,6 @@
-//! What the follower of a registry needs: all instances of a namespace at once, and instances that are kept alive by
-//! beats. Beats work with every version; over gRPC, a connection to Nacos 2 keeps one instance of each service.
+//! Requests for syncing with a remote registry: listing all instances of a namespace, and keeping instances alive with
+//! heartbeats. Heartbeats work with every version, whereas a gRPC connection to Nacos 2 holds only one instance per
+//! service.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,18 +10,18 @@ use serde_json::{Value, json};
 
 use super::{Client, ClientError, Key, Product, Result, rows, text};
 
-/// Number of services per page. Their instances are in the answer.
+/// Number of services per page. The response includes their instances.
 const SERVICES: usize = 200;
-/// Number of clients that list the instances of services, if these must be listed one by one.
+/// Number of concurrent clients used when instances must be listed service by service.
 const HELPERS: usize = 8;
 /// Number of instances or subscribers per page.
 const ROWS: &str = "500";
-/// Beginning of the client version by which a cluster is known that follows a registry.
+/// Client version prefix that identifies a cluster that syncs with a registry.
 pub(super) const FOLLOWER: &str = "rnacos-follow:";
-/// Code of the answer to a beat for an instance that the server does not know.
+/// Response code for a heartbeat of an instance that the server does not know.
 const UNKNOWN: i64 = 20_404;
 
-/// An instance with all that is registered of it.
+/// An instance with all its registration data.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FullInstance {
     /// Group of its service.
@@ -33,17 +34,18 @@ pub struct FullInstance {
     pub ip: String,
     /// Port of the instance.
     pub port: u16,
-    /// Share of the traffic, relative to other instances.
+    /// Load-balancing weight, relative to other instances.
     pub weight: f64,
-    /// Whether it is healthy.
+    /// Whether the instance is healthy.
     pub healthy: bool,
-    /// Whether clients get it.
+    /// Whether the instance is enabled, that is, returned to clients.
     pub enabled: bool,
-    /// Whether it is removed when its client is gone. `None` if the list does not tell; see [`Client::is_ephemeral`].
+    /// Whether the instance is removed when its client disconnects. `None` if the list omits this; see
+    /// [`Client::is_ephemeral`].
     pub ephemeral: Option<bool>,
-    /// Whether it is registered in another registry, which the server follows. Only rnacos tells.
+    /// Whether the instance is registered in another registry that the server syncs with. Only rnacos reports this.
     pub is_copy: bool,
-    /// Names and values that describe the instance.
+    /// Metadata of the instance.
     pub metadata: BTreeMap<String, String>,
 }
 
@@ -66,7 +68,7 @@ impl FullInstance {
             ip: text(row, &["ip"]),
             port: u16::try_from(port).unwrap_or_default(),
             weight: row.get("weight").and_then(Value::as_f64).unwrap_or(1.0),
-            // Lists with the instances of many services call it `valid`.
+            // Lists that span several services call this field `valid`.
             healthy: flag("healthy").or(flag("valid")).unwrap_or(true),
             enabled: flag("enabled").unwrap_or(true),
             ephemeral: flag("ephemeral"),
@@ -94,10 +96,10 @@ impl FullInstance {
     }
 }
 
-/// Everything that is registered in a namespace.
+/// All services and instances registered in a namespace.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AllServices {
-    /// Group and name of each service, also of those without instances.
+    /// Group and name of each service, including those without instances.
     pub names: BTreeSet<(String, String)>,
     /// The instances of all services.
     pub instances: Vec<FullInstance>,
@@ -108,13 +110,13 @@ pub struct AllServices {
 pub struct Connected {
     /// IP address.
     pub ip: String,
-    /// Name of the application, if it tells one.
+    /// Name of the application, if it reports one.
     pub application: String,
     /// Name and version of the SDK.
     pub sdk: String,
 }
 
-/// The instances of many services, by several clients at the same time.
+/// Fetches the instances of many services with several concurrent clients.
 async fn instances_of_each(
     helpers: &mut [Client],
     namespace: &str,
@@ -135,7 +137,7 @@ fn named(service: &Value) -> (String, String) {
     (text(service, &["groupName"]), name.to_owned())
 }
 
-/// The regular expression that finds a text.
+/// Builds a regular expression that matches the string literally.
 fn literal(text: &str) -> String {
     let escaped = text.chars().flat_map(|one| {
         let escape = r"\.^$|?*+()[]{}".contains(one).then_some('\\');
@@ -144,24 +146,24 @@ fn literal(text: &str) -> String {
     escaped.collect()
 }
 
-/// Whether this is the client version of a cluster that follows a registry.
+/// Whether this client version identifies a cluster that syncs with a registry.
 fn is_follower(version: &str) -> bool {
     version.starts_with(FOLLOWER)
 }
 
 impl Client {
-    /// Everything that is registered in a namespace, including disabled instances and those that are listed twice.
+    /// All services and instances of a namespace, including disabled instances and duplicates.
     ///
     /// # Errors
-    /// A refusal, or no answer. There is no result for a part of the list.
+    /// The server rejects a request or does not respond. Partial results are never returned.
     pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<AllServices> {
         self.services_like((namespace, "", ""), product).await
     }
 
-    /// The same for one service.
+    /// All instances of one service, including disabled instances and duplicates.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn all_of_service(&mut self, key: Key<'_>, product: Product) -> Result<Vec<FullInstance>> {
         let (namespace, group, service) = key;
         if matches!(product, Product::Own | Product::RNacos) {
@@ -174,7 +176,7 @@ impl Client {
                 .map(|row| FullInstance::of(group, service, "", row))
                 .collect());
         }
-        // The lists of instances of Nacos have only one cluster each.
+        // Nacos lists the instances of only one cluster per request.
         let like = (namespace, &*literal(group), &*literal(service));
         let mut found = self.services_like(like, product).await?.instances;
         found.retain(|one| one.group == group && one.service == service);
@@ -184,7 +186,7 @@ impl Client {
     /// Number of services of a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn service_count(&mut self, namespace: &str) -> Result<u64> {
         let params = [("namespaceId", namespace), ("pageNo", "1"), ("pageSize", "1")];
         let page = match self
@@ -200,7 +202,7 @@ impl Client {
         Ok(rows(&page).1)
     }
 
-    /// The services whose group and name contain these regular expressions.
+    /// The services whose group and name match these regular expressions.
     async fn services_like(
         &mut self,
         (namespace, group, service): Key<'_>,
@@ -230,7 +232,7 @@ impl Client {
                 }
             };
             let (services, total) = match page {
-                // Nacos 1 and 2 do not tell how many there are.
+                // Nacos 1 and 2 do not report the total.
                 Value::Array(services) if services.len() < SERVICES => (services, 0),
                 Value::Array(services) => (services, u64::MAX),
                 page => rows(&page),
@@ -279,7 +281,7 @@ impl Client {
         Ok(found)
     }
 
-    /// For servers whose lists of services contain no instances.
+    /// Fallback for servers whose service lists do not include instances.
     async fn instances_of_service(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<Value>> {
         let params = [
             ("namespaceId", namespace),
@@ -316,10 +318,10 @@ impl Client {
         Ok(found)
     }
 
-    /// Whether a service is for ephemeral instances, by one that it has. `None` if it has none any more.
+    /// Whether a service is ephemeral, judged by one of its instances. `None` if it has no instances left.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn is_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
         let params = [
             ("namespaceId", namespace),
@@ -340,37 +342,37 @@ impl Client {
         Ok(first.and_then(Value::as_bool))
     }
 
-    /// Registers an instance or replaces what is registered. An ephemeral one needs beats from now on.
+    /// Registers an instance or replaces its registration. An ephemeral instance then requires heartbeats.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn register_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
         self.send_instance(Method::POST, "/v3/client/ns/instance", namespace, one)
             .await
     }
 
-    /// Deregisters an instance. It is not an error if there is none.
+    /// Deregisters an instance. Succeeds if the instance does not exist.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn deregister_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
         self.send_instance(Method::DELETE, "/v3/client/ns/instance", namespace, one)
             .await
     }
 
-    /// Changes an instance as an operator does in the console.
+    /// Updates an instance as an operator does in the console.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn change_registered(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
         self.send_instance(Method::PUT, "/v3/admin/ns/instance", namespace, one)
             .await
     }
 
-    /// Removes metadata from what an operator has edited of an ephemeral instance in Nacos 2 or later.
+    /// Removes metadata from the operator overrides of an ephemeral instance in Nacos 2 or later.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn remove_from_edit(
         &mut self,
         namespace: &str,
@@ -425,10 +427,10 @@ impl Client {
         Ok(())
     }
 
-    /// Keeps an instance alive. False if the server does not know it.
+    /// Sends a heartbeat. Returns `false` if the server does not know the instance.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn beat(&mut self, namespace: &str, one: &FullInstance, product: Product) -> Result<bool> {
         let port = one.port.to_string();
         let params = [
@@ -467,7 +469,8 @@ impl Client {
             ("clusterName", &one.cluster),
             ("ephemeral", "true"),
         ];
-        // With data, a server registers an unknown instance as enabled. Without them, r-nacos registers one without metadata.
+        // With heartbeat data, a server registers an unknown instance as enabled. Without it, r-nacos registers the
+        // instance without metadata.
         let data = (one.enabled || product == Product::RNacos).then_some(("beat", beat.as_str()));
         let params = [&params[..], data.as_slice()].concat();
         let answer = self
@@ -476,11 +479,11 @@ impl Client {
         Ok(answer.get("code").and_then(Value::as_i64) != Some(UNKNOWN))
     }
 
-    /// Applications that are connected over gRPC to the node that answers: address, name and SDK. None if the server does not
-    /// tell, as Nacos 1 and r-nacos.
+    /// Address, name and SDK of the applications that are connected over gRPC to the responding node. Empty if the
+    /// server does not report them (Nacos 1 and r-nacos).
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn connected(&mut self) -> Result<Vec<Connected>> {
         let found = match self
             .modern(Method::GET, "/v3/admin/core/loader/current", &[])
@@ -507,11 +510,11 @@ impl Client {
         Ok(connected.collect())
     }
 
-    /// Clients that subscribe to a service: address, application and SDK, as far as the server knows them. Clusters that
-    /// follow the server are left out, if it tells the SDK.
+    /// Subscribers of a service: address, application and SDK, where known. Clusters that sync with the server are
+    /// excluded if it reports the SDK.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn subscribers_of(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<String>> {
         let page = [("namespaceId", namespace), ("pageNo", "1"), ("pageSize", ROWS)];
         let apart = [&page[..], &[("groupName", group), ("serviceName", name)]].concat();
@@ -526,7 +529,7 @@ impl Client {
         if !found.is_empty() {
             return Ok(found);
         }
-        // r-nacos knows only this form. Nacos refuses it, or finds nobody.
+        // r-nacos supports only this form. Nacos rejects it or finds no subscribers.
         match self.old_json(Method::GET, path, &apart).await {
             Ok(found) => Ok(subscribers(&found)),
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => Err(error),

@@ -1,4 +1,4 @@
-//! Carries encoded messages to and from the gRPC port of a server. Only this file uses tonic.
+//! Transports encoded messages to and from the gRPC port of a server. Only this file uses tonic.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -20,11 +20,11 @@ use super::transport::Login;
 use super::{ClientError, Result, Transport, broken};
 use crate::http::{Route, open_for_http2};
 
-/// Difference between the gRPC port and the HTTP port. SDKs rely on it.
+/// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
-/// Time limit for an answer of the server.
+/// Response timeout.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// Maximum size of a message from the server. A notification has all instances of its service.
+/// Maximum size of a message from the server. A notification contains all instances of its service.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 impl Transport {
@@ -35,11 +35,11 @@ impl Transport {
         self
     }
 
-    /// Connects to the gRPC port. Also returns the token for it, which is empty if there is none.
+    /// Connects to the gRPC port. Also returns the access token, which is empty if there is none.
     pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
         self.log_in().await?;
         if let Login::Machine(folder, token_of) = &self.login {
-            // A new one for each connection, because a restart of the node ends the validity of the last one.
+            // Fetch a new token for each connection, because a node restart invalidates the previous one.
             self.token = token_of(folder);
         }
         let mut route = self.http.route().clone();
@@ -50,11 +50,11 @@ impl Transport {
     }
 }
 
-/// tonic gets a finished connection, so that addresses and certificates are treated as over HTTP.
+/// Passes an established connection to tonic, so that addresses and certificates are handled as for HTTP.
 async fn connect(route: Route) -> Result<Channel> {
     let scheme = if route.url.is_tls { "https" } else { "http" };
     let origin = format!("{scheme}://{}", route.url.host_header());
-    // For `https`, tonic would want to make the TLS connection itself.
+    // With `https`, tonic would try to perform the TLS handshake itself.
     let endpoint = Endpoint::from_static("http://connected").origin(origin.parse().map_err(unreachable)?);
     let connector = tower::service_fn(move |_| {
         let route = route.clone();
@@ -71,12 +71,12 @@ fn unreachable(why: impl Display) -> ClientError {
     ClientError::Unreachable(format!("failed to connect over gRPC: {why}"))
 }
 
-/// A connection. Its clones share it.
+/// A gRPC connection, shared by its clones.
 #[derive(Clone)]
 pub(super) struct Calls(Grpc<Channel>);
 
 impl Calls {
-    /// Sends a request and returns its answer.
+    /// Sends a request and returns the response.
     pub(super) async fn request(&mut self, request: Bytes) -> Result<Payload> {
         self.0.ready().await.map_err(|error| broken(&error))?;
         let path = PathAndQuery::from_static("/Request/request");
@@ -86,8 +86,9 @@ impl Calls {
         Ok(answer.map_err(|error| broken(&error))?.into_inner())
     }
 
-    /// Runs the stream in both directions: sends what arrives in `waiting`, and hands each message of the server to `pushes`.
-    /// Returns why the stream has ended. Nacos sends its headers only with its first message, so callers run this in a task.
+    /// Runs the bidirectional stream: sends the messages from `waiting` and passes each server message to `pushes`.
+    /// Returns the reason why the stream ended. Nacos sends its headers only with its first message, so callers run
+    /// this in a task.
     pub(super) async fn stream(
         mut self,
         waiting: mpsc::Receiver<Bytes>,

@@ -1,8 +1,8 @@
 //! The history of a config.
 //!
-//! Nacos stores the text before an update with the message of the update, and the new text only with an insertion. People
-//! who look for the version "port 81" expect the text that was published with this message. So the text of an update is
-//! taken from the next change, or for the last one from the config itself.
+//! For an update, Nacos stores the previous content with the update's message; it stores the new content only for an
+//! insert. A user who looks up the version "port 81" expects the content that was published with that message. The
+//! content of an update is therefore taken from the next change or, for the latest one, from the config itself.
 
 use http::Method;
 use serde::Serialize;
@@ -22,24 +22,24 @@ pub struct Version {
     pub id: String,
     /// Kind of change: `I`, `U` or `D` for inserted, updated or deleted.
     pub operation: String,
-    /// True if a variant was changed, such as a beta version.
+    /// Whether the change affected a gray version, such as a beta version.
     pub is_variant: bool,
-    /// Time of the change, as text from the server.
+    /// Time of the change, as formatted by the server.
     pub at: String,
     /// Author of the change.
     pub user: String,
-    /// Message of the author.
+    /// Change message.
     pub message: String,
-    /// Id of the release that has made the change; empty if the server names none.
+    /// ID of the release that made the change; empty if the server reports none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub release: String,
 }
 
 impl Client {
-    /// The last hundred versions of a config, newest first.
+    /// The latest 100 versions of a config, newest first.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn history(&mut self, key: Key<'_>) -> Result<Vec<Version>> {
         Ok(self.history_page(key, 1).await?.0)
     }
@@ -71,10 +71,10 @@ impl Client {
         Ok((items.iter().map(version).collect(), total))
     }
 
-    /// Content and attributes that a change has published, or for a deletion those that it has deleted.
+    /// Content and attributes that a change published or, for a deletion, deleted.
     ///
     /// # Errors
-    /// There is no version with this number, or it belongs to a variant; a refusal, or no answer.
+    /// The version does not exist or belongs to a gray release, or the server rejects the request or does not respond.
     pub async fn version(&mut self, key: Key<'_>, number: u64) -> Result<(String, Attributes)> {
         let row = self.history_row(key, number).await?;
         if text(&row, &["publishType"]) == "gray" {
@@ -84,7 +84,7 @@ impl Client {
         if text(&row, &["opType"]).trim() != "U" {
             return Ok(stored(&row));
         }
-        // Read first: a change in between has a row, and the text is taken from there.
+        // Read the config first: a concurrent change then has a history row, which provides the content.
         let current = self.config(key).await?;
         if let Some(next) = self.next_version(key, number).await? {
             return Ok(stored(&self.history_row(key, next).await?));
@@ -93,7 +93,7 @@ impl Client {
         current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".to_owned()))
     }
 
-    /// Text and attributes that a change has replaced; `None` if there was no config before it.
+    /// Content and attributes that a change replaced; `None` if the config did not exist before.
     ///
     /// # Errors
     /// There is no such change; otherwise as [`Client::history`].
@@ -106,7 +106,7 @@ impl Client {
         Ok(Some(stored(&self.history_row(key, number).await?)))
     }
 
-    /// Number of the first change after this one, without changes of variants.
+    /// Number of the next change, skipping changes to gray versions.
     async fn next_version(&mut self, key: Key<'_>, number: u64) -> Result<Option<u64>> {
         let (mut next, mut seen) = (None, 0);
         for page in 1.. {
@@ -132,7 +132,7 @@ impl Client {
         let params = [modern(key), vec![("nid", number.as_str())]].concat();
         let none = || ClientError::NotFound(format!("config version {number} not found"));
         let found = match self.modern(Method::GET, "/v3/admin/cs/history", &params).await {
-            // Nacos gives these answers for a version of another config and for one that does not exist.
+            // Nacos returns these errors for a version of another config and for one that does not exist.
             Err(ClientError::NotAllowed(text)) if text.starts_with("access denied") => return Err(none()),
             Err(ClientError::Refused(text)) if text.ends_with("Source must not be null") => {
                 return Err(none());

@@ -31,13 +31,13 @@ pub use self::tls::{Tls, TlsFiles};
 pub use self::url::{Url, UrlLogin};
 use engine::error::with_causes;
 
-/// Reason why there is no answer, or no complete one.
+/// Reason why a request got no response, or an incomplete one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpError {
-    /// The text is not an HTTP URL.
+    /// The string is not an HTTP URL.
     #[error("{0} is not a URL such as http://10.0.0.1:8848")]
     NotUrl(String),
-    /// A file for TLS is unusable.
+    /// A TLS file is unreadable or invalid.
     #[error("{}: {why}", path.display())]
     File {
         /// The file.
@@ -45,37 +45,37 @@ pub enum HttpError {
         /// The reason.
         why: String,
     },
-    /// There is no authority that could have signed the server's certificate.
+    /// No CA certificates are available to verify the server's certificate.
     #[error("no CA certificates found: this host trusts no authority")]
     NoAuthority,
-    /// The caller's rule does not allow the address. Nothing was sent.
+    /// The caller's address rule forbids the address. Nothing was sent.
     #[error("{server} resolves to {address}, which must not be contacted")]
     Forbidden {
-        /// The server as it was named.
+        /// The server, as specified by the caller.
         server: String,
         /// The address that the name was resolved to.
         address: IpAddr,
     },
-    /// There is no connection. Nothing was sent.
+    /// The connection failed. Nothing was sent.
     #[error("no server answers at {server} ({why})")]
     Unreachable {
-        /// The server as it was named.
+        /// The server, as specified by the caller.
         server: String,
         /// The reason.
         why: String,
     },
-    /// The request was sent, and no answer came. The server may have carried it out.
+    /// The request was sent, but no response arrived. The server may have executed it.
     #[error("{server}: {why}")]
     NoAnswer {
-        /// The server as it was named.
+        /// The server, as specified by the caller.
         server: String,
         /// The reason.
         why: String,
     },
-    /// The body of the answer did not arrive as a whole.
+    /// The response body is incomplete.
     #[error("the answer was broken off: {0}")]
     Broken(String),
-    /// The body of the answer is larger than [`Limits::body_bytes`].
+    /// The response body is larger than [`Limits::body_bytes`].
     #[error("the answer has more than {0} bytes")]
     TooLarge(usize),
 }
@@ -83,14 +83,14 @@ pub enum HttpError {
 /// Result of a request.
 pub type Result<T> = std::result::Result<T, HttpError>;
 
-/// Bounds for each request.
+/// Timeouts and size limit for each request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Time for name resolution, connection and TLS handshake.
+    /// Timeout for name resolution, connecting and the TLS handshake.
     pub connect: Duration,
-    /// Time from the request to the headers of the answer, and between two parts of its body.
+    /// Timeout from the request to the response headers, and between two chunks of the body.
     pub answer: Duration,
-    /// Size of an answer that is read into memory.
+    /// Maximum size of a response that is read into memory.
     pub body_bytes: usize,
 }
 
@@ -109,13 +109,13 @@ impl Default for Limits {
 pub struct AddressRule(Arc<dyn Fn(IpAddr, u16) -> bool + Send + Sync>);
 
 impl AddressRule {
-    /// Allows the addresses and ports for which `allows` is true. It is asked for the address that is connected to, after
-    /// the name was resolved. Behind a proxy, which resolves names itself, it is asked for addresses in URLs only.
+    /// Allows the addresses and ports for which `allows` returns true. It is called with the resolved address that is
+    /// connected to. Behind a proxy, which resolves names itself, it is called only for IP addresses in URLs.
     pub fn new(allows: impl Fn(IpAddr, u16) -> bool + Send + Sync + 'static) -> AddressRule {
         AddressRule(Arc::new(allows))
     }
 
-    /// Allows all addresses, for servers that the caller's user has named.
+    /// Allows all addresses, for servers that the user specified.
     pub fn any() -> AddressRule {
         AddressRule::new(|_, _| true)
     }
@@ -137,19 +137,18 @@ impl fmt::Debug for AddressRule {
 pub struct Route {
     /// The server.
     pub url: Url,
-    /// Trusted authorities and the client's certificate; unused for `http` URLs. `None`: the authorities that this machine
-    /// trusts.
+    /// Trusted CA certificates and the client certificate; unused for `http` URLs. `None` uses the system trust store.
     pub tls: Option<Tls>,
     /// Proxy through which the server is reached.
     pub proxy: Option<Url>,
     /// Allowed addresses.
     pub rule: AddressRule,
-    /// Bounds for each request.
+    /// Timeouts and size limit for each request.
     pub limits: Limits,
 }
 
 impl Route {
-    /// The direct way to a server, whatever its address.
+    /// A direct route to a server, with no address restrictions.
     pub fn to(url: Url) -> Route {
         Route {
             url,
@@ -161,11 +160,11 @@ impl Route {
     }
 }
 
-/// The answer of a proxy to a wrong login.
+/// The status that a proxy returns for invalid credentials.
 const LOGIN_REFUSED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
 
-/// Sends requests to one server, one after the other over the same connection. Clones share nothing but the route, so
-/// requests of several clones run at the same time.
+/// Sends requests to one server sequentially over one connection. Clones share only the route, so their requests run
+/// concurrently.
 #[derive(Debug)]
 pub struct HttpClient {
     route: Arc<Route>,
@@ -182,10 +181,10 @@ impl Clone for HttpClient {
 }
 
 impl HttpClient {
-    /// Creates a client. It connects with the first request.
+    /// Creates a client, which connects on the first request.
     ///
     /// # Errors
-    /// The server is reached over TLS, and this machine trusts no authority.
+    /// The server uses TLS, and the system has no trusted CA certificates.
     pub fn new(mut route: Route) -> Result<HttpClient> {
         if route.url.is_tls && route.tls.is_none() {
             route.tls = Some(Tls::new(&TlsFiles::default())?);
@@ -201,22 +200,21 @@ impl HttpClient {
         &self.route
     }
 
-    /// Sends a request and reads the whole answer. The URI of the request is its path with the query, without
-    /// [`Url::prefix`].
+    /// Sends a request and reads the complete response. The request URI is the path and query, without [`Url::prefix`].
     ///
     /// # Errors
-    /// There is no answer, or no complete one. Any status is an answer.
+    /// The response is missing or incomplete. An HTTP error status is not an error.
     pub async fn ask(&mut self, request: Request<Bytes>) -> Result<Response<Bytes>> {
         let (head, body) = self.stream(request).await?.into_parts();
         Ok(Response::from_parts(head, body.whole().await?))
     }
 
-    /// Sends a request and returns the body of the answer as a stream.
+    /// Sends a request and returns the response body as a stream.
     ///
     /// # Errors
-    /// There is no answer.
+    /// No response arrives.
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
-        // Version 0.3 sent the login of a proxy without decoding it, so a password with a percent sign may be meant literally.
+        // Version 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be literal.
         let proxy = self.route.proxy.as_ref();
         let Some(literal) = proxy.and_then(|proxy| proxy.login.as_ref()?.undecoded()) else {
             return self.send(request).await;
@@ -252,7 +250,7 @@ impl HttpClient {
     async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         let mut request = self.complete(request)?;
         let within = self.route.limits.answer;
-        // A connection that was idle may be closed by now. hyper then returns the request unsent.
+        // An idle connection may have been closed. hyper then returns the request unsent.
         let open = self.open.take().filter(SendRequest::is_ready);
         let is_new = open.is_none();
         let mut open = match open {
@@ -284,7 +282,8 @@ impl HttpClient {
         HttpError::NoAnswer { server, why }
     }
 
-    /// Adds what depends on the route: the prefix of paths, the header `Host` unless the caller has set it, and what a proxy needs.
+    /// Adds the route-specific parts: the path prefix, the `Host` header unless the caller set it, and what a proxy
+    /// requires.
     fn complete(&self, request: Request<Bytes>) -> Result<Request<Full<Bytes>>> {
         let url = &self.route.url;
         let (mut head, body) = request.into_parts();

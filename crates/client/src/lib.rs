@@ -1,7 +1,7 @@
 //! A client for Nacos-compatible servers over HTTP. It supports this server, Nacos 1 to 3 and r-nacos.
 //!
-//! It begins with API v3. If the server does not support it, the client uses v1 from then on.
-//! [`http`] sends the requests, and serves also those who call other kinds of servers.
+//! The client starts with API v3 and falls back to v1 permanently if the server does not support it. [`http`] sends the
+//! requests, and is also used to call other kinds of servers.
 
 mod attributes;
 mod configs;
@@ -68,22 +68,22 @@ pub enum ClientError {
     /// The requested item does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// The item was changed in the meantime.
+    /// The item was modified concurrently.
     #[error("{0}")]
     Conflict(String),
-    /// The server requires a login, or the user lacks the permission.
+    /// The server requires a login, or the user does not have the permission.
     #[error("{0}")]
     NotAllowed(String),
-    /// The server refused the request or could not carry it out.
+    /// The server rejected the request or could not execute it.
     #[error("{0}")]
     Refused(String),
-    /// The server did not answer.
+    /// The server did not respond.
     #[error("{0}")]
     Unreachable(String),
 }
 
 impl ClientError {
-    /// Whether the same request may succeed a moment later.
+    /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         matches!(self, ClientError::Unreachable(_) | ClientError::Refused(_))
     }
@@ -103,24 +103,24 @@ fn broken(why: &dyn std::fmt::Display) -> ClientError {
 /// Result of a request.
 pub type Result<T> = std::result::Result<T, ClientError>;
 
-/// Identifies a config or a service: namespace, group, and data id or name.
+/// Identifies a config or a service: namespace, group, and Data ID or name.
 pub type Key<'a> = (&'a str, &'a str, &'a str);
 
-/// A client for one server. A clone has the same login and another connection, so requests of several clones run at the same
-/// time.
+/// A client for one server. A clone shares the credentials but has its own connection, so clones can send requests
+/// concurrently.
 #[derive(Clone, Debug)]
 pub struct Client {
     transport: Transport,
     /// Whether the server only supports API v1.
     is_old: bool,
-    /// Whether it has answered with API v3.
+    /// Whether the server has responded to an API v3 request.
     is_modern: bool,
-    /// When and why a connection for an encrypted config has failed last.
+    /// Time and cause of the last failed gRPC connection for an encrypted config.
     grpc_failure: Option<(Instant, ClientError)>,
 }
 
 impl Client {
-    /// Creates a client. It connects with the first request.
+    /// Creates a client, which connects on the first request.
     pub fn new(transport: Transport) -> Client {
         Client {
             transport,
@@ -130,7 +130,7 @@ impl Client {
         }
     }
 
-    /// Takes over the login of another client, which has sent a request a moment ago.
+    /// Reuses the access token of another client that has just sent a request.
     pub fn log_in_like(&mut self, other: &Client) {
         self.transport.log_in_like(&other.transport);
     }
@@ -146,7 +146,7 @@ impl Client {
     /// Sends a request with API v3. `None` if the server does not support it.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn modern(
         &mut self,
         verb: Method,
@@ -175,17 +175,17 @@ impl Client {
         Ok(answer)
     }
 
-    /// The data in an answer of API v3. `None` if the server does not have the route.
+    /// The data of an API v3 response. `None` if the server does not have the route.
     async fn answer(&mut self, asked: Asked<'_>) -> Result<Option<Value>> {
         let answer = self.transport.ask(asked).await?;
         self.data(&answer)
             .map_err(|error| refusals::of_form(error, asked.params))
     }
 
-    /// Posts JSON to a route that only this server has.
+    /// Posts JSON to an rnacos-specific route.
     ///
     /// # Errors
-    /// The server does not have the route or refuses the request.
+    /// The server does not have the route or rejects the request.
     pub async fn own_json(
         &mut self,
         path: &str,
@@ -202,9 +202,9 @@ impl Client {
     /// Uploads a file as the field `file` of a form.
     ///
     /// # Errors
-    /// The server does not have the route or refuses the request.
+    /// The server does not have the route or rejects the request.
     pub async fn own_file(&mut self, path: &str, params: &[(&str, &str)], file: &[u8]) -> Result<Value> {
-        // No zip file has this line but by chance, and then the server refuses the form.
+        // A zip file contains this line only by chance, in which case the server rejects the form.
         const BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
         let head = format!(
             "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"file.zip\"\r\nContent-Type: \
@@ -239,7 +239,7 @@ impl Client {
     /// Sends a request with API v1.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpAnswer> {
         self.old_with(Asked {
             verb: &verb,
@@ -265,10 +265,10 @@ impl Client {
         })
     }
 
-    /// Checks whether the server needs no attention or, with `only_ready`, whether new clients should come to it.
+    /// Checks the health of the server or, with `only_ready`, its readiness for new clients.
     ///
     /// # Errors
-    /// The reason why it is not, or no answer.
+    /// The server is unhealthy or not ready, with the reason, or does not respond.
     pub async fn health(&mut self, only_ready: bool) -> Result<()> {
         let probe = [("probe", if only_ready { "pod" } else { "health" })];
         let well = self
@@ -281,10 +281,10 @@ impl Client {
         Ok(())
     }
 
-    /// Sends a request and returns the body as a stream, for large answers.
+    /// Sends a request and returns the body as a stream, for large responses.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Streamed> {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
@@ -293,16 +293,17 @@ impl Client {
         }
     }
 
-    /// Sends a request that only this server supports, not Nacos or r-nacos.
+    /// Sends an rnacos-specific request, which Nacos and r-nacos do not support.
     ///
     /// # Errors
-    /// The server does not support the request or refuses it.
+    /// The server does not support the request or rejects it.
     pub async fn own(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.extension(verb, path, params).await?;
         answer.ok_or_else(only_own)
     }
 
-    /// The same; `None` if the server does not support the request. It may support all others of API v3.
+    /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the
+    /// rest of API v3.
     async fn extension(
         &mut self,
         verb: Method,
@@ -323,7 +324,7 @@ impl Client {
         .await
     }
 
-    /// All pages of a list that only this server has.
+    /// Fetches all pages of an rnacos-specific list.
     ///
     /// # Errors
     /// As [`Client::own`].
@@ -348,7 +349,7 @@ fn only_own() -> ClientError {
     ClientError::Refused("that server cannot do this: the operation requires an rnacos server".into())
 }
 
-/// The beginning of each error for a route that the server does not have.
+/// Prefix of every error message for a route that the server does not have.
 const UNSUPPORTED: &str = "that server cannot do this";
 
 impl ClientError {
@@ -358,7 +359,7 @@ impl ClientError {
     }
 }
 
-/// The text of the first of these fields that exists; empty if there is none.
+/// The value of the first of these fields that exists, as a string; empty if none exists.
 fn text(value: &Value, names: &[&str]) -> String {
     let found = names
         .iter()

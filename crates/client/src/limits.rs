@@ -1,4 +1,5 @@
-//! Limits of a server. Commands check them first, so that they report a config that does not fit before any change.
+//! Limits of a server. Commands check them first, so that they report a config that exceeds a limit before changing
+//! anything.
 
 use http::Method;
 use serde_json::Value;
@@ -6,15 +7,15 @@ use serde_json::Value;
 use super::{Attributes, Client, ClientError, Login, Result, text};
 use domain::model::validate::{self, AttributeLimits};
 
-/// Why an encrypted config is not copied to a server without a place for its key.
+/// Reason why an encrypted config is not copied to a server that cannot store its data key.
 pub const NO_PLACE_FOR_KEYS: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
 
-/// The first version of Nacos whose API v1 takes the key of an encrypted config.
+/// The first Nacos version whose API v1 accepts the data key of an encrypted config.
 const NACOS_WITH_KEYS: (u32, u32) = (2, 3);
-/// The first version of Nacos that stores the key of an encrypted config.
+/// The first Nacos version that stores the data key of an encrypted config.
 const NACOS_WITH_ENCRYPTION: (u32, u32) = (2, 1);
 
-/// How a server takes the key of an encrypted config.
+/// How a server accepts the data key of an encrypted config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum KeyRoute {
     Http,
@@ -22,14 +23,14 @@ pub(super) enum KeyRoute {
     None,
 }
 
-/// What a server tells about itself. Texts are empty if it does not tell, as r-nacos.
+/// Information that a server reports about itself. Strings are empty if it reports nothing, as r-nacos does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct About {
-    /// Its version.
+    /// Server version.
     pub version: String,
-    /// Whether applications must log in. Nacos 1 does not tell; see [`Client::wants_logins`].
+    /// Whether applications must log in. Nacos 1 does not report this; see [`Client::wants_logins`].
     pub has_logins: bool,
-    /// The kind of its database, such as `mysql` or `derby`.
+    /// Database type, such as `mysql` or `derby`.
     pub database: String,
 }
 
@@ -39,20 +40,20 @@ impl About {
         is_own(&self.version)
     }
 
-    /// The first two numbers of the version; 0 for missing ones.
+    /// Major and minor version; 0 for a missing number.
     pub fn release(&self) -> (u32, u32) {
         let mut numbers = self.version.split('.').map(|part| part.parse().unwrap_or(0));
         (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
     }
 }
 
-/// Maximum length of the message of a change in API v3, in characters.
+/// Maximum length of a change message in API v3, in characters.
 const MESSAGE_MAX: usize = 512;
 
-/// Limits of a server for what is published.
+/// Limits of a server for published configs.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Maximum size of a content in bytes; `None` if the server does not tell.
+    /// Maximum content size in bytes; `None` if the server does not report it.
     content_bytes: Option<usize>,
     attributes: &'static AttributeLimits,
     /// Maximum length of a message in characters; `None` if the server ignores messages.
@@ -63,7 +64,7 @@ impl Limits {
     /// Checks a config.
     ///
     /// # Errors
-    /// The reason why the server would refuse it.
+    /// The reason why the server would reject the config.
     pub fn check(&self, content: &str, attributes: &Attributes) -> std::result::Result<(), String> {
         if let Some(max) = self.content_bytes.filter(|max| content.len() > *max) {
             return Err(format!(
@@ -94,10 +95,10 @@ impl Limits {
         validate::attributes(&given, self.attributes).map_err(|why| why.to_string())
     }
 
-    /// Checks the message of a change.
+    /// Checks a change message.
     ///
     /// # Errors
-    /// The reason why the server would refuse it.
+    /// The reason why the server would reject the message.
     pub fn check_message(&self, message: &str) -> std::result::Result<(), String> {
         let length = message.chars().count();
         match self.message {
@@ -109,14 +110,15 @@ impl Limits {
     }
 }
 
-/// Number of configs for which permissions are asked at once.
+/// Number of configs per permission check request.
 const ASKED_AT_ONCE: usize = 10_000;
 
 impl Client {
-    /// Those of the configs, given by group and data id, that the user may not write. Empty if the server does not tell.
+    /// Returns the configs, given by group and Data ID, that the user may not write. Empty if the server does not
+    /// report this.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn refused_writes(
         &mut self,
         namespace: &str,
@@ -141,11 +143,11 @@ impl Client {
         Ok(refused)
     }
 
-    /// Whether the server takes the key of a config that a client encrypted over HTTP. Ask after another request, by which
-    /// the client knows the server's API.
+    /// Whether the server accepts the data key of a client-encrypted config over HTTP. Call this after another request,
+    /// which detects the server's API version.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn keeps_keys(&mut self) -> Result<bool> {
         Ok(self.key_route().await? == KeyRoute::Http)
     }
@@ -162,10 +164,10 @@ impl Client {
         })
     }
 
-    /// What the server tells about itself.
+    /// Information that the server reports about itself.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn about(&mut self) -> Result<About> {
         let state = self.state().await?;
         Ok(About {
@@ -175,10 +177,10 @@ impl Client {
         })
     }
 
-    /// Whether the server refuses a client that has not logged in.
+    /// Whether the server rejects unauthenticated clients.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn wants_logins(&self) -> Result<bool> {
         let mut without = self.clone();
         (without.transport.login, without.transport.token) = (Login::None, None);
@@ -191,11 +193,11 @@ impl Client {
     /// The limits of the server.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn limits(&mut self) -> Result<Limits> {
         let state = self.state().await?;
         let version = text(&state, &["version"]);
-        // r-nacos, which tells no version, has no limits. rnacos has wider ones for copies.
+        // r-nacos, which reports no version, has no limits. rnacos has higher limits for copies.
         let is_nacos = !version.is_empty() && !is_own(&version);
         Ok(Limits {
             content_bytes: text(&state, &["maxContent"]).parse().ok(),
@@ -208,23 +210,23 @@ impl Client {
         })
     }
 
-    /// Whether the server is rnacos. Only those who may read its state learn that.
+    /// Whether the server is rnacos. Detection requires permission to read the server state.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn is_rnacos(&mut self) -> Result<bool> {
         Ok(is_own(&self.server_version().await?))
     }
 
-    /// The version that the server tells; empty for r-nacos.
+    /// The version that the server reports; empty for r-nacos.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn server_version(&mut self) -> Result<String> {
         Ok(text(&self.state().await?, &["version"]))
     }
 
-    /// Version and settings that the server reports. Empty for r-nacos, and if the user lacks the permission.
+    /// Version and settings that the server reports. Empty for r-nacos, and if the user does not have the permission.
     async fn state(&mut self) -> Result<Value> {
         let state = match self.modern(Method::GET, "/v3/admin/core/state", &[]).await {
             Ok(None) => self.old_json(Method::GET, "/v1/console/server/state", &[]).await,

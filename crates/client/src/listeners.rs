@@ -1,4 +1,4 @@
-//! Who listens to a config.
+//! Queries the listeners of a config.
 
 use http::Method;
 use serde::Deserialize;
@@ -11,13 +11,13 @@ use super::{Client, ClientError, Key, Result};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Listeners {
-    /// MD5 of the newest formal version; empty if there is none.
+    /// MD5 of the latest stable version; empty if there is none.
     pub md5: String,
-    /// Ids of nodes that did not answer.
+    /// IDs of nodes that did not respond.
     pub silent: Vec<u64>,
-    /// Number of clients that listen.
+    /// Number of listeners.
     pub listening: usize,
-    /// Number of them that have the newest version.
+    /// Number of listeners that have the latest version.
     pub current: usize,
     /// The clients, or some of them if there are too many.
     pub clients: Vec<Listener>,
@@ -27,11 +27,11 @@ pub struct Listeners {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Listener {
-    /// Whether it has the newest version.
+    /// Whether the client has the latest version.
     pub is_current: bool,
     /// IP address of the client.
     pub ip: String,
-    /// Id of its gRPC connection; empty for a long poll, and if the server does not return it.
+    /// ID of the client's gRPC connection; empty for a long poll, or if the server does not return it.
     pub id: String,
 }
 
@@ -39,9 +39,9 @@ impl Client {
     /// The clients that listen to a config.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn listeners(&mut self, key: Key<'_>) -> Result<Listeners> {
-        // Only rnacos has this route. Nacos returns addresses, so clients that share one are a single client there.
+        // Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
         let path = "/v3/admin/cs/config/listener/clients";
         if let Ok(Some(found)) = self.extension(Method::GET, path, &modern(key)).await {
             return serde_json::from_value(found).map_err(|error| ClientError::Refused(error.to_string()));

@@ -1,6 +1,6 @@
-//! A gRPC connection like that of an SDK, on which the server sends notifications of changes.
+//! An SDK-style gRPC connection on which the server pushes change notifications.
 //!
-//! This file has the messages of Nacos; `grpc` carries them.
+//! This file handles the Nacos messages; `grpc` transports them.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -28,18 +28,18 @@ use super::{Client, ClientError, Instance, Key, Result, broken};
 
 /// Client version that commands send to the server.
 const VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
-/// Client version of a cluster that follows the server.
+/// Client version of a cluster that syncs with the server.
 pub const FOLLOWER: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"));
-/// Time limit for the server to register the connection after the setup.
+/// Timeout for the server to register the connection after the setup request.
 const KNOWN_WITHIN: Duration = Duration::from_secs(5);
-/// Interval of the requests that check whether it has.
+/// Interval at which the client polls whether the connection is registered.
 const ASK_EVERY: Duration = Duration::from_millis(20);
-/// Interval of the health checks, as SDKs have it. Nacos closes a connection that has been silent for 20 s.
+/// Health check interval, the same as in the SDKs. Nacos closes a connection that has been idle for 20 s.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-/// Maximum number of messages that wait, in each direction.
+/// Maximum number of queued messages in each direction.
 const WAITING_MAX: usize = 16;
 
-/// What a connection is for. Nacos takes subscriptions only on a connection for naming.
+/// Purpose of a connection. Nacos accepts subscriptions only on a naming connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Module {
     /// Configs.
@@ -51,27 +51,27 @@ pub enum Module {
 /// A notification from the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News {
-    /// A config has changed. It must be read, and a new listen must be sent.
+    /// A config has changed. The client must read it and send a new listen request.
     Config(ConfigName),
     /// A service has changed.
     Service {
         /// Group of the service.
         group: String,
-        /// Name of the service. The server does not tell the namespace.
+        /// Name of the service. The notification does not include the namespace.
         service: String,
         /// Current instances of the service.
         instances: Vec<Instance>,
     },
 }
 
-/// Namespace, group and data id of a config.
+/// Namespace, group and Data ID of a config.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ConfigName {
     /// Namespace of the config; empty for the default one.
     pub namespace: String,
     /// Group of the config.
     pub group: String,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: String,
 }
 
@@ -80,11 +80,11 @@ pub struct Listening {
     asker: Asker,
     answers: mpsc::Sender<Bytes>,
     pushes: mpsc::Receiver<Result<Payload>>,
-    /// Runs the stream and the health checks. It ends with this value.
+    /// Runs the stream and the health checks. Aborted on drop.
     _task: JoinSet<()>,
 }
 
-/// Sends the requests of a registered connection. Several can be sent at the same time.
+/// Sends requests on a registered connection. Requests can run concurrently.
 #[derive(Clone)]
 pub struct Asker {
     calls: Calls,
@@ -108,12 +108,12 @@ impl Client {
     /// like SDKs.
     ///
     /// # Errors
-    /// The login failed, there was no answer, or the crate was built without the feature `grpc`.
+    /// The login failed, the server did not respond, or the crate was built without the feature `grpc`.
     pub async fn listen(&mut self, module: Module) -> Result<Listening> {
         self.listen_as(VERSION, module).await
     }
 
-    /// The same, with the name of a program that operators see in lists of clients.
+    /// Opens a connection for notifications under a program name that operators see in client lists.
     ///
     /// # Errors
     /// As [`Client::listen`].
@@ -140,7 +140,7 @@ impl Client {
                 ended = checker.calls.clone().stream(waiting, &received) => ended,
                 ended = checker.keep_checking() => ended,
             };
-            // If nobody listens any more, nobody needs the reason.
+            // If the receiver is gone, the reason is not needed.
             drop(received.send(Err(ended)).await);
         });
         let mut listening = Listening {
@@ -153,7 +153,7 @@ impl Client {
         Ok(listening)
     }
 
-    /// Logs in again, and gives the new token to a connection whose own one has expired.
+    /// Logs in again and passes the new token to a connection whose token has expired.
     ///
     /// # Errors
     /// The login failed.
@@ -186,7 +186,7 @@ impl Listening {
     /// differs from it.
     ///
     /// # Errors
-    /// A refusal, or a broken connection.
+    /// The server rejects the request, or the connection fails.
     pub async fn to_config(&mut self, key: Key<'_>, md5: &str) -> Result<bool> {
         let changed = self.asker.to_configs(&[(key, md5)]).await?;
         Ok(!changed.is_empty())
@@ -195,12 +195,12 @@ impl Listening {
     /// Subscribes to a service and returns its current instances.
     ///
     /// # Errors
-    /// A refusal, or a broken connection.
+    /// The server rejects the request, or the connection fails.
     pub async fn to_service(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
         self.asker.to_service(key).await
     }
 
-    /// For requests while this waits for notifications.
+    /// Returns a handle for sending requests while the connection waits for notifications.
     pub fn asker(&self) -> Asker {
         self.asker.clone()
     }
@@ -260,7 +260,7 @@ impl Asker {
     /// Listens to configs; see [`Listening::to_config`]. Returns those that already differ.
     ///
     /// # Errors
-    /// A refusal, or a broken connection.
+    /// The server rejects the request, or the connection fails.
     pub async fn to_configs(&mut self, configs: &[(Key<'_>, &str)]) -> Result<Vec<ConfigName>> {
         let asked = configs
             .iter()
@@ -288,7 +288,7 @@ impl Asker {
     /// See [`Listening::to_service`].
     ///
     /// # Errors
-    /// A refusal, or a broken connection.
+    /// The server rejects the request, or the connection fails.
     pub async fn to_service(&mut self, (namespace, group, service): Key<'_>) -> Result<Vec<Instance>> {
         let asked = SubscribeServiceRequest {
             namespace: namespace.into(),
@@ -302,7 +302,7 @@ impl Asker {
         Ok(answer.service_info.map(instances).unwrap_or_default())
     }
 
-    /// Returns only with the reason why the server no longer answers.
+    /// Sends health checks until one fails, and returns that error.
     async fn keep_checking(mut self) -> Result<Infallible> {
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
@@ -316,7 +316,7 @@ impl Asker {
     }
 }
 
-/// Sends a request. A refusal is returned as an error.
+/// Sends a request. A rejection is returned as an error.
 async fn ask<M: Message>(calls: &mut Calls, token: &str, message: &M) -> Result<Payload> {
     let request = request_payload(message, &[("accessToken", token)], "");
     let answer = calls.request(request).await?;

@@ -17,20 +17,20 @@ const PAGE: usize = 500;
 /// Maximum size of the compact list of rnacos, in bytes: more than 3,000,000 configs.
 const NAMES_BYTES_MAX: usize = 256 << 20;
 
-/// A config in a list. Lists have hundreds of thousands of them, so short texts are stored without an allocation.
+/// A config in a list. Lists can have hundreds of thousands of entries, so short strings are stored inline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", from = "NamesRow")]
 pub struct Listed {
     /// Group of the config.
     pub group: SmolStr,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: SmolStr,
     /// MD5 of its content. `None` if the server does not return it.
     #[serde(serialize_with = "write_md5")]
     pub md5: Option<Md5Hex>,
-    /// Name of its type.
+    /// Name of the config type.
     pub kind: SmolStr,
-    /// What it has beside the content. `None` if it was not asked for, or if the server's lists do not contain it.
+    /// Attributes of the config. `None` if they were not requested, or if the server's lists do not contain them.
     #[serde(skip)]
     pub attributes: Option<Box<Attributes>>,
 }
@@ -42,7 +42,7 @@ impl Listed {
     }
 }
 
-/// Group, data id, type and MD5 of a config in the compact list, and its attributes if they were asked for.
+/// Group, Data ID, type and MD5 of a config in the compact list, and its attributes if requested.
 #[derive(Deserialize)]
 struct NamesRow(
     SmolStr,
@@ -76,7 +76,7 @@ fn md5_hex(text: &str) -> Option<Md5Hex> {
     Md5::from_hex(text).map(|md5| md5.hex())
 }
 
-/// Servers compare a text without `*` to the whole name.
+/// Servers match a pattern without `*` against the entire name.
 fn part(text: &str) -> String {
     if text.is_empty() || text.contains('*') {
         return text.to_owned();
@@ -84,12 +84,12 @@ fn part(text: &str) -> String {
     format!("*{text}*")
 }
 
-/// The order of lists.
+/// Sort order of config lists.
 fn by_name(a: &Listed, b: &Listed) -> Ordering {
     (&*a.group, &*a.data_id).cmp(&(&*b.group, &*b.data_id))
 }
 
-/// Sorts a list. A config that moved to another page while the list was read is kept once.
+/// Sorts a list and removes duplicates, which occur if a config moves to another page while the list is read.
 fn sorted(mut found: Vec<Listed>) -> Vec<Listed> {
     found.sort_by(by_name);
     found.dedup_by(|a, b| by_name(a, b).is_eq());
@@ -97,19 +97,19 @@ fn sorted(mut found: Vec<Listed>) -> Vec<Listed> {
 }
 
 impl Client {
-    /// The configs of a namespace whose group and data id contain these texts, or match them if they contain `*`.
+    /// The configs of a namespace whose group and Data ID contain these strings, or match them if they contain `*`.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn configs(&mut self, namespace: &str, group: &str, data_id: &str) -> Result<Vec<Listed>> {
         let (group, data_id) = (part(group), part(data_id));
         self.list((namespace, &group, &data_id), None).await
     }
 
-    /// As [`Client::configs`], for a search: this server does not distinguish capital and small letters then.
+    /// Like [`Client::configs`], but case-insensitive on rnacos, for searches.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn find_configs(&mut self, namespace: &str, group: &str, data_id: &str) -> Result<Vec<Listed>> {
         let (group, data_id) = (part(group), part(data_id));
         self.list((namespace, &group, &data_id), Some("ignoreCase")).await
@@ -118,17 +118,17 @@ impl Client {
     /// Number of configs of a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn config_count(&mut self, namespace: &str) -> Result<u64> {
         let page = [("search", "blur"), ("pageNo", "1"), ("pageSize", "1")];
         let (_, total) = self.page_of_configs((namespace, "", ""), &page).await?;
         Ok(total)
     }
 
-    /// The config at a position in the list of a namespace, from 0; `None` if the list is shorter.
+    /// The config at a zero-based position in the list of a namespace; `None` if the list is shorter.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn config_at(&mut self, namespace: &str, position: usize) -> Result<Option<Listed>> {
         let number = (position + 1).to_string();
         let page = [("search", "blur"), ("pageNo", number.as_str()), ("pageSize", "1")];
@@ -139,7 +139,7 @@ impl Client {
     /// All configs of a namespace, with their attributes if the server lists them.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn configs_with_attributes(&mut self, namespace: &str) -> Result<Vec<Listed>> {
         self.list((namespace, "", ""), Some("attributes")).await
     }
@@ -192,7 +192,8 @@ impl Client {
         Ok(rows(&answer))
     }
 
-    /// All configs of a namespace, unsorted. `None` if the server is not rnacos, or refuses: other requests tell why.
+    /// All configs of a namespace, unsorted. `None` if the server is not rnacos or rejects the request; other requests
+    /// then report the reason.
     async fn names(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Option<Vec<Listed>>> {
         if self.is_old {
             return Ok(None);

@@ -11,13 +11,13 @@ use super::{Client, Result, text};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: String,
     /// Display name of the namespace.
     pub name: String,
     /// Description of the namespace.
     pub description: String,
-    /// Number of configs in it.
+    /// Number of configs in the namespace.
     pub configs: String,
 }
 
@@ -25,7 +25,7 @@ impl Client {
     /// Lists all namespaces.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn namespaces(&mut self) -> Result<Vec<Namespace>> {
         let answer = match self
             .modern(Method::GET, "/v3/admin/core/namespace/list", &[])
@@ -52,10 +52,11 @@ impl Client {
             .unwrap_or_default())
     }
 
-    /// The same, with the descriptions that Nacos before 2.2 leaves out of its list. That takes a request for each.
+    /// Lists all namespaces with their descriptions. Nacos before 2.2 omits these from its list, which costs one
+    /// request per namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn described_namespaces(&mut self) -> Result<Vec<Namespace>> {
         let mut all = self.namespaces().await?;
         if !((1, 0)..(2, 2)).contains(&self.about().await?.release()) {
@@ -77,7 +78,7 @@ impl Client {
     /// Changes name and description of a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn rename_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let modern = [
             ("namespaceId", id),
@@ -102,7 +103,7 @@ impl Client {
     /// Creates a namespace.
     ///
     /// # Errors
-    /// It exists already; a refusal, or no answer.
+    /// The namespace already exists, or the server rejects the request or does not respond.
     pub async fn add_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let params = [
             ("customNamespaceId", id),
@@ -126,7 +127,7 @@ impl Client {
     /// Deletes a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn delete_namespace(&mut self, id: &str) -> Result<()> {
         let params = [("namespaceId", id)];
         let done = match self

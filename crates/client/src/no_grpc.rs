@@ -1,4 +1,4 @@
-//! Replaces `grpc` in a build without that feature. Connecting fails, so no value of the types here ever exists.
+//! Replaces `grpc` in builds without that feature. Connecting always fails, so these types are never instantiated.
 
 use std::convert::Infallible;
 

@@ -1,4 +1,4 @@
-//! Tells Nacos 1, later Nacos, r-nacos and rnacos apart. They list and edit instances differently.
+//! Distinguishes Nacos 1, later Nacos, r-nacos and rnacos. They list and edit instances differently.
 
 use super::{Client, Result};
 
@@ -12,22 +12,22 @@ pub enum Product {
     Nacos,
     /// r-nacos.
     RNacos,
-    /// This server.
+    /// rnacos.
     Own,
 }
 
 impl Product {
-    /// Whether it keeps what an operator edits apart from the registration of an instance.
+    /// Whether the product stores operator overrides separately from the registration of an instance.
     pub fn keeps_edits(self) -> bool {
         matches!(self, Product::Nacos | Product::Own)
     }
 }
 
 impl Client {
-    /// Asks the server which kind it is.
+    /// Detects which product the server is.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn product(&mut self) -> Result<Product> {
         let version = self.server_version().await?;
         Ok(match version.split('.').next() {

@@ -1,24 +1,25 @@
-//! Turns the refusal of a server into an error with a plain message.
+//! Converts error responses into errors with readable messages.
 //!
-//! Nacos answers with the texts of Java exceptions: nested, escaped as HTML, or in the JSON of Spring's error page.
+//! Nacos responds with Java exception messages: nested, HTML-escaped, or inside the JSON of Spring's error page.
 
 use serde_json::Value;
 
 use super::{ClientError, HttpAnswer, text};
 
-/// Code of API v3 for an item that does not exist.
+/// API v3 code for an item that does not exist.
 const NOT_FOUND: i64 = 20_004;
-/// Code of API v3 for an MD5 that differs from the expected one.
+/// API v3 code for an MD5 mismatch.
 const CONFLICT: i64 = 20_005;
-/// Code of API v3 for a service that does not exist. It comes with the status 400.
+/// API v3 code for a service that does not exist. It is sent with status 400.
 const NO_SERVICE: i64 = 21_008;
-/// Maximum length of a server's text in a message, in characters.
+/// Maximum length of server-provided text in a message, in characters.
 const TEXT_MAX: usize = 10_000;
 
 /// Size of the largest form that Nacos reads with its default settings, in bytes.
 pub(super) const FORM_BYTES_OF_NACOS: usize = 2 << 20;
 
-/// The error for a request with these parameters. Tomcat drops a form that is too large, and Nacos then misses a parameter.
+/// The error for a request with these parameters. Tomcat drops an oversized form, and Nacos then reports a missing
+/// parameter.
 pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientError {
     let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     match error {
@@ -32,21 +33,21 @@ pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientErro
     }
 }
 
-/// Why a login has failed.
+/// The reason for a failed login.
 pub(super) fn of_login(answer: &HttpAnswer) -> String {
     match of_answer(answer).to_string() {
-        // Nacos says this for a wrong password too.
+        // Nacos also returns this for a wrong password.
         why if why == "user not found!" || why == "unknown user!" => "wrong user name or password".to_owned(),
         why => why,
     }
 }
 
-/// The error for an answer without a code of API v3.
+/// The error for a response without an API v3 code.
 pub(super) fn of_answer(answer: &HttpAnswer) -> ClientError {
     let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
     let told = match text(&body, &["message"]) {
         message if message == "No message available" => String::new(),
-        // Spring's error page has only the status then.
+        // In this case, Spring's error page contains only the status.
         message if message.is_empty() && body.get("timestamp").is_some() => String::new(),
         message if message.is_empty() => answer.text(),
         message => message,
@@ -54,7 +55,7 @@ pub(super) fn of_answer(answer: &HttpAnswer) -> ClientError {
     of_text(answer, None, &told)
 }
 
-/// The error for an answer of API v3.
+/// The error for an API v3 response.
 pub(super) fn of_code(answer: &HttpAnswer, code: i64, body: &Value) -> ClientError {
     let part = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
     let told = match (part("message"), part("data")) {
@@ -69,11 +70,11 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
     let status = answer.status.as_u16();
     let why = match plain(told) {
         why if !why.is_empty() => why,
-        // Nacos 3 refuses roles and permissions in this way.
+        // Nacos 3 rejects roles and permissions this way.
         _ if answer.status.is_success() => {
             "the server rejected the request without giving a reason".to_owned()
         }
-        // A route that exists says what is missing.
+        // An existing route would say what is missing.
         _ if matches!(status, 404 | 405) => {
             format!("that server cannot do this: it answered {}", answer.status)
         }
@@ -91,7 +92,7 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
     }
 }
 
-/// What a server's text means, without the traces of Java.
+/// Strips the Java exception details from a server message.
 pub(super) fn plain(told: &str) -> String {
     let told = unescaped(told.trim());
     if told.contains("Incorrect string value") {

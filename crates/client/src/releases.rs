@@ -1,4 +1,5 @@
-//! Releases: changes that this server makes now, as a dry run, as a proposal, at a given time or in an emergency.
+//! Releases: changes that rnacos applies immediately, as a dry run, as a proposal, at a scheduled time or as an
+//! emergency release.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -6,18 +7,18 @@ use serde_json::{Value, json};
 use super::together::lacks_route;
 use super::{Client, ClientError, ConfigChange, Result};
 
-/// How a release is to be made. The default is now.
+/// How a release is applied. The default is immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Route {
-    /// Others look at it first.
+    /// Whether the release is submitted for review.
     pub is_proposed: bool,
-    /// It is a proposal until this time, ms since 1970.
+    /// Scheduled time, as Unix time in milliseconds. Until then the release is a proposal.
     pub at_ms: Option<i64>,
-    /// Why it cannot wait for approvals; empty: there is no emergency.
+    /// Reason for bypassing approvals; empty if this is not an emergency.
     pub emergency: String,
-    /// The server only says what it would answer.
+    /// Whether the server only reports the result without applying the release.
     pub is_dry_run: bool,
-    /// Id of the release that this one goes on with.
+    /// ID of the release that this one continues.
     pub part_of: Option<u64>,
 }
 
@@ -27,12 +28,12 @@ impl Route {
         self.is_proposed || self.at_ms.is_some()
     }
 
-    /// Whether it has to do with approvals. Then the server must know who asks, and no other kind of server can do it.
+    /// Whether the release involves approvals. If so, it requires an authenticated user, and only rnacos supports it.
     pub fn needs_login(&self) -> bool {
         self.is_later() || !self.emergency.is_empty()
     }
 
-    /// The same route as a dry run.
+    /// The same options as a dry run.
     #[must_use]
     pub fn dry_run(&self) -> Route {
         Route {
@@ -41,7 +42,7 @@ impl Route {
         }
     }
 
-    /// The route as parameters, for requests whose body has a form of Nacos.
+    /// The options as parameters, for requests whose body has a Nacos format.
     pub fn params(&self, reason: &str) -> Vec<(&'static str, String)> {
         let fields = self.fields(reason).into_iter();
         let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -63,38 +64,38 @@ impl Route {
     }
 }
 
-/// What has become of a release.
+/// The result of a release.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Released {
-    /// True if nothing was changed, because only the answer was asked for.
+    /// Whether this was a dry run, which changes nothing.
     pub is_dry_run: bool,
-    /// Id of the release, if it has taken effect. Clusters below feature level 4 give none.
+    /// ID of the release, if it has taken effect. Clusters below feature level 4 return none.
     pub release: Option<u64>,
-    /// Number of the proposal that it has become.
+    /// Number of the proposal that was created for the release.
     #[serde(alias = "id")]
     pub proposal: Option<u64>,
-    /// Numbers of further proposals. Each prompt and skill needs one of its own.
+    /// Numbers of additional proposals. Each prompt and skill needs its own.
     pub more_proposals: Vec<u64>,
-    /// Syntax errors that did not stop it, and what stands in the way of its proposal.
+    /// Non-fatal syntax errors, and problems that block the proposal.
     pub warnings: Vec<String>,
 }
 
 /// The result of an undo.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Undone {
-    /// Ids of the releases that are taken back.
+    /// IDs of the reverted releases.
     pub undoes: Vec<u64>,
-    /// The versions that they have changed.
+    /// The versions that the reverted releases changed.
     pub changes: Vec<TakenBack>,
-    /// Number of steps in which clients get the changes.
+    /// Number of steps in which clients receive the changes.
     pub entries: usize,
-    /// The release that takes them back.
+    /// The release that reverts them.
     #[serde(flatten)]
     pub released: Released,
 }
 
-/// A version of a config in an undo.
+/// A config version affected by an undo.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TakenBack {
@@ -102,28 +103,29 @@ pub struct TakenBack {
     pub namespace_id: String,
     /// Group of the config.
     pub group_name: String,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: String,
-    /// Name of the variant; empty for the version that all others get.
+    /// Name of the gray version; empty for the stable version.
     pub gray_name: String,
-    /// `create`, `change`, `remove`, `keep` if it was changed since, or `final` if nothing could bring it back.
+    /// `create`, `change`, `remove`, `keep` if the version was changed since, or `final` if it cannot be restored.
     pub action: String,
 }
 
-/// The releases to take back.
+/// The releases to revert.
 #[derive(Clone, Copy, Debug)]
 pub enum Undo<'a> {
-    /// Those with these ids.
+    /// The releases with these IDs.
     Ids(&'a [u64]),
-    /// The last one with this reason.
+    /// The latest release with this reason.
     Reason(&'a str),
 }
 
 impl Client {
-    /// Makes all changes or none of them. `None` if the server has no releases; then nothing was changed.
+    /// Applies all changes atomically. `None` if the server does not support releases, in which case nothing was
+    /// changed.
     ///
     /// # Errors
-    /// A refusal, after which nothing was changed; or no answer.
+    /// The server rejects the request, in which case nothing was changed, or does not respond.
     pub async fn release(
         &mut self,
         namespace: &str,
@@ -139,16 +141,16 @@ impl Client {
         let body = body("changes", changes.collect(), reason, route);
         let mut answer = self.post_release(path(route), &body).await?;
         if answer.is_none() && route.is_later() && !route.is_dry_run {
-            // Version 0.3 takes proposals in the same form.
+            // Version 0.3 accepts proposals in the same format.
             answer = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
         answer.map(read).transpose()
     }
 
-    /// Takes back releases, in one namespace or in all. `None` if the server does not know them.
+    /// Reverts releases, in one namespace or in all. `None` if the server does not support releases.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn undo(
         &mut self,
         namespace: Option<&str>,
@@ -181,7 +183,7 @@ impl Client {
     }
 }
 
-/// The path of the console needs a login, also on a server whose administration is open.
+/// The console path requires a login, even on a server whose admin API is open.
 fn path(route: &Route) -> &'static str {
     match route.needs_login() {
         true => "/v3/console/rnacos/releases",

@@ -1,4 +1,4 @@
-//! Prompts and skills, by the routes of Nacos 3.2.
+//! Prompts and skills, through the routes of Nacos 3.2.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ fn path(kind: Kind, end: &str) -> String {
     }
 }
 
-/// The parameters that name a prompt or a skill.
+/// The parameters that identify a prompt or a skill.
 fn named<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [(&'static str, &'a str); 2] {
     let namespace = if namespace.is_empty() {
         NamespaceId::PUBLIC
@@ -38,10 +38,10 @@ fn named<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [(&'static str, &
 }
 
 impl Client {
-    /// The names of the prompts or skills of a namespace; `None` if the server has no place for them.
+    /// The names of the prompts or skills of a namespace; `None` if the server does not support them.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn resource_names(&mut self, kind: Kind, namespace: &str) -> Result<Option<Vec<String>>> {
         let (list, [namespace, _]) = (path(kind, "/list"), named(kind, namespace, ""));
         let asked = Asked {
@@ -64,10 +64,10 @@ impl Client {
         ))
     }
 
-    /// The versions of a prompt or skill without their contents, the smallest first; empty if there is none.
+    /// The versions of a prompt or skill without their contents, in ascending order; empty if there are none.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn resource_versions(
         &mut self,
         kind: Kind,
@@ -107,7 +107,7 @@ impl Client {
                 state: match row["status"].as_str() {
                     Some("online") => State::Online,
                     Some("offline") => State::Offline,
-                    // Also one under review, which clients do not get either.
+                    // Includes versions under review, which clients do not receive either.
                     _ => State::Draft,
                 },
                 labels: labels.map(|(label, _)| label.clone()).collect(),
@@ -129,7 +129,7 @@ impl Client {
     /// The content of a version, as rnacos stores it.
     ///
     /// # Errors
-    /// There is none; a refusal, or no answer.
+    /// The version does not exist, or the server rejects the request or does not respond.
     pub async fn resource_content(&mut self, of: &VersionCopy) -> Result<Bytes> {
         let [namespace, name] = named(of.kind, &of.namespace, &of.name);
         let params = [namespace, name, ("version", &of.version)];
@@ -151,7 +151,7 @@ impl Client {
     /// Downloads the zip file of a skill.
     ///
     /// # Errors
-    /// It is too large; a refusal, or no answer.
+    /// The file is too large, or the server rejects the request or does not respond.
     pub async fn skill_file(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
         let (mut answer, mut packed) = (self.stream(path, params).await?, Vec::new());
         while let Some(part) = answer.next().await? {
@@ -163,10 +163,10 @@ impl Client {
         Ok(packed.into())
     }
 
-    /// Makes the draft of a prompt or skill, or with `replaces` changes its content.
+    /// Creates a draft of a prompt or skill or, with `replaces`, updates the draft's content.
     ///
     /// # Errors
-    /// There is another draft; a refusal, or no answer.
+    /// Another draft exists, or the server rejects the request or does not respond.
     pub async fn draft_resource(&mut self, copy: &VersionCopy, replaces: bool) -> Result<()> {
         let version = [
             ("targetVersion", copy.version.as_str()),
@@ -199,10 +199,10 @@ impl Client {
         self.change_resource(copy, verb, "/draft", &params).await
     }
 
-    /// Sends a request that changes the prompt or skill of a version. `end` is the end of the route's path.
+    /// Sends a request that changes the prompt or skill of a version. `end` is the suffix of the route's path.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn change_resource(
         &mut self,
         of: &VersionCopy,

@@ -1,4 +1,4 @@
-//! What operators have set for a service and its clusters.
+//! Operator settings of a service and its clusters.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{Client, ClientError, Key, Result, text};
 /// Settings of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceSettings {
-    /// Whether its instances are ephemeral, if the server tells.
+    /// Whether the service's instances are ephemeral, if the server reports it.
     pub ephemeral: Option<bool>,
     /// Protection threshold.
     pub protect_threshold: f64,
@@ -19,9 +19,9 @@ pub struct ServiceSettings {
     pub metadata: BTreeMap<String, String>,
     /// The selector as JSON; empty for none.
     pub selector: String,
-    /// The clusters whose settings are not the default ones.
+    /// The clusters with non-default settings.
     pub clusters: BTreeMap<String, ClusterSettings>,
-    /// Names of all clusters that the server tells. Nacos 2 and 3 tell only those with instances.
+    /// Names of all clusters that the server reports. Nacos 2 and 3 report only those with instances.
     pub cluster_names: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ impl Default for ClusterSettings {
 }
 
 impl ServiceSettings {
-    /// Whether nothing is set.
+    /// Whether all settings have their default values.
     pub fn is_default(&self) -> bool {
         self.protect_threshold <= 0.0
             && self.metadata.is_empty()
@@ -59,7 +59,8 @@ impl ServiceSettings {
             && self.clusters.is_empty()
     }
 
-    /// The selector in the form of [`ServiceSettings::selector`]. Servers add fields of their own to what they were given.
+    /// Normalizes a selector to the form of [`ServiceSettings::selector`]. Servers add their own fields to the
+    /// submitted value.
     pub fn selector_of(selector: &Value) -> String {
         match text(selector, &["type"]).as_str() {
             "" | "none" => String::new(),
@@ -67,7 +68,7 @@ impl ServiceSettings {
         }
     }
 
-    /// Reads an answer of API v3, or of the catalog of API v1.
+    /// Parses a response of API v3, or of the API v1 catalog.
     fn of(found: &Value) -> ServiceSettings {
         let service = found.get("service").unwrap_or(found);
         let named = found.get("clusterMap").and_then(Value::as_object);
@@ -86,7 +87,7 @@ impl ServiceSettings {
         let threshold = service.get("protectThreshold").and_then(Value::as_f64);
         ServiceSettings {
             ephemeral: service.get("ephemeral").and_then(Value::as_bool),
-            // Nacos stores 32 bits, and some of its answers have 0.30000001192092896 for 0.3.
+            // Nacos stores a 32-bit float, and some responses contain 0.30000001192092896 for 0.3.
             protect_threshold: threshold.map_or(0.0, shortest),
             metadata: metadata(service),
             selector: ServiceSettings::selector_of(&service["selector"]),
@@ -124,7 +125,7 @@ impl ClusterSettings {
     }
 
     fn of(row: &Value) -> ClusterSettings {
-        // Nacos 1 has both names, and the value under the first one.
+        // Nacos 1 returns both fields, with the value in the first.
         let port = text(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
         ClusterSettings {
             checker: ClusterSettings::checker_of(&row["healthChecker"]),
@@ -143,7 +144,7 @@ fn metadata(row: &Value) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The shortest decimal number that has the same 32 bits.
+/// The shortest decimal number that maps to the same 32-bit float.
 fn shortest(number: f64) -> f64 {
     let narrow = number.to_string().parse::<f32>().ok();
     narrow
@@ -152,15 +153,16 @@ fn shortest(number: f64) -> f64 {
 }
 
 impl Client {
-    /// The settings of a service; `None` if there is no such service, or if the server has no settings, as r-nacos.
+    /// The settings of a service; `None` if the service does not exist, or if the server has no service settings
+    /// (r-nacos).
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
         let params = super::services::params(key);
         let found = match self.modern(Method::GET, "/v3/admin/ns/service", &params).await {
             Ok(Some(found)) => Ok(found),
-            // `/v1/ns/service` does not tell the ports of health checks.
+            // `/v1/ns/service` does not return health check ports.
             Ok(None) => {
                 self.old_json(Method::GET, "/v1/ns/catalog/service", &params)
                     .await
@@ -170,16 +172,16 @@ impl Client {
         match found {
             Ok(found) => Ok(Some(ServiceSettings::of(&found))),
             Err(ClientError::NotFound(_)) => Ok(None),
-            // Nacos 1 answers with the status 500.
+            // Nacos 1 responds with status 500.
             Err(ClientError::Refused(why)) if why.ends_with("is not found!") => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Whether a service of Nacos 2 is for ephemeral instances, which only its API v2 tells. `None` if it does not.
+    /// Whether a Nacos 2 service is ephemeral, which only API v2 reports. `None` if it is not reported.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn is_for_ephemeral(&mut self, key: Key<'_>) -> Result<Option<bool>> {
         match self
             .old_json(Method::GET, "/v2/ns/service", &super::services::params(key))

@@ -29,7 +29,7 @@ pub struct Service {
     pub healthy: String,
 }
 
-/// The address of an instance, as a user has written it. The server checks it.
+/// The address of an instance, as entered by a user. The server validates it.
 #[derive(Clone, Copy, Debug)]
 pub struct Address<'a> {
     /// IP address or host name; IPv6 addresses without brackets.
@@ -48,17 +48,18 @@ pub struct Instance {
     pub port: String,
     /// Cluster of the instance.
     pub cluster: String,
-    /// Share of the traffic, relative to other instances.
+    /// Load-balancing weight, relative to other instances.
     pub weight: String,
-    /// Whether it is healthy.
+    /// Whether the instance is healthy.
     pub healthy: String,
-    /// Whether clients get it.
+    /// Whether the instance is enabled, that is, returned to clients.
     pub enabled: String,
-    /// Whether it is ephemeral, that is, removed when its client is gone.
+    /// Whether the instance is ephemeral, that is, removed when its client disconnects.
     pub ephemeral: String,
-    /// Names and values that describe the instance.
+    /// Metadata of the instance.
     pub metadata: Value,
-    /// Address of the registry where it is registered, if this server follows one and has a copy. Only rnacos tells.
+    /// Address of the remote registry where the instance is registered, if it is a synced copy. Only rnacos reports
+    /// this.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub site: String,
 }
@@ -71,13 +72,13 @@ pub struct Placed {
     pub service: String,
     /// Address and port.
     pub address: String,
-    /// Whether clients get it.
+    /// Whether the instance is enabled, that is, returned to clients.
     pub is_enabled: bool,
-    /// Whether an operator has disabled it, as opposed to its application.
+    /// Whether the instance was disabled by an operator rather than by its application.
     pub is_taken_out: bool,
-    /// Whether it is healthy.
+    /// Whether the instance is healthy.
     pub is_healthy: bool,
-    /// Number of other instances of the service that get traffic.
+    /// Number of other instances of the service that receive traffic.
     pub others: u64,
     /// The unchanged JSON from the server.
     #[serde(skip)]
@@ -93,13 +94,13 @@ pub(super) fn params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str
 }
 
 impl Client {
-    /// The services of a namespace whose name contains this text, or matches it if it contains `*`. This server does not
-    /// distinguish capital and small letters.
+    /// The services of a namespace whose name contains this string, or matches it if it contains `*`. rnacos matches
+    /// case-insensitively.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn services(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
-        // Nacos takes the text for a regular expression, in which `$` or `(` do not match themselves.
+        // Nacos treats the pattern as a regular expression, in which `$` or `(` are not literals.
         let is_word = |character: char| character.is_alphanumeric() || "_-:.".contains(character);
         if pattern.chars().all(is_word) || self.is_rnacos().await? {
             return self.listed_services(namespace, pattern).await;
@@ -148,10 +149,10 @@ impl Client {
     /// The instances of a service, including disabled ones.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn instances(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
         let Some(clusters) = self.clusters(key).await? else {
-            // r-nacos. This list is the one for applications, without disabled instances.
+            // r-nacos: this is the list for applications, which omits disabled instances.
             let answer = self
                 .old_json(Method::GET, "/v1/ns/instance/list", &params(key))
                 .await?;
@@ -160,7 +161,7 @@ impl Client {
         let mut found: Vec<Instance> = Vec::new();
         for cluster in clusters {
             let instances = match self.instances_of(key, &cluster).await {
-                // Its last instance has left since.
+                // The last instance of the cluster was deregistered in the meantime.
                 Err(ClientError::NotFound(_)) => continue,
                 instances => instances?,
             };
@@ -173,16 +174,15 @@ impl Client {
         Ok(found)
     }
 
-    /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server does
-    /// not tell.
+    /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server
+    /// does not report them.
     async fn clusters(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
         match self.service_settings(key).await {
             Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
             Ok(None) | Err(ClientError::Refused(_)) if self.is_old => Ok(None),
             Ok(None) => Ok(Some(Vec::new())),
-            // A server that starts knows the persistent instances before it knows all clusters. Without the name of a
-            // cluster rnacos lists all instances, or says why it cannot.
-            // Nacos 3 would list only the cluster DEFAULT.
+            // During startup, a server knows the persistent instances before it knows all clusters. Without a cluster
+            // name, rnacos lists all instances or reports why it cannot. Nacos 3 would list only the cluster DEFAULT.
             Err(error @ ClientError::Refused(_)) => match self.about().await?.release() {
                 (0, _) => Ok(Some(vec![String::new()])),
                 _ => Err(error),
@@ -205,7 +205,7 @@ impl Client {
                 .modern(Method::GET, "/v3/admin/ns/instance/list", &params)
                 .await?;
             let answer = match modern {
-                // API v3 has no pages here.
+                // API v3 does not paginate this list.
                 Some(Value::Array(rows)) => return Ok(instances(Value::Array(rows))),
                 Some(page) => page,
                 None => {
@@ -226,7 +226,7 @@ impl Client {
     /// Registers a persistent instance.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn register(
         &mut self,
         key: Key<'_>,
@@ -248,13 +248,13 @@ impl Client {
     /// Deregisters a persistent instance.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn deregister(&mut self, key: Key<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
         let there = there
             .iter()
             .filter(|it| address::same_host(&it.ip, ip) && it.port == port);
-        // Nacos knows an address only in the spelling in which it was registered.
+        // Nacos recognizes an address only in the notation in which it was registered.
         let mut places: Vec<_> = there.map(|it| (it.ip.as_str(), it.cluster.as_str())).collect();
         if places.is_empty() {
             places.push((ip, "DEFAULT"));
@@ -280,10 +280,10 @@ impl Client {
         Ok(())
     }
 
-    /// The instances of all services at an address. Only this server supports the request.
+    /// The instances of all services at an address. Only rnacos supports this request.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn instances_at(&mut self, address: &str) -> Result<Vec<Placed>> {
         let found = self
             .own(
@@ -302,7 +302,7 @@ impl Client {
             ),
             address: address::join(&text(row, &["ip"]), text(row, &["port"])),
             is_enabled: is(row, "enabled"),
-            // Version 0.3 does not tell.
+            // Version 0.3 does not report this field.
             is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),
@@ -318,7 +318,7 @@ impl Client {
     /// instances.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn enable(
         &mut self,
         chosen: &[&Placed],
@@ -344,7 +344,7 @@ impl Client {
     }
 }
 
-/// Whether a name has the parts between the stars of a pattern, in this order.
+/// Whether a name contains the parts between the `*` wildcards of a pattern, in order.
 fn has_parts(name: &str, pattern: &str) -> bool {
     let rest = pattern
         .split('*')

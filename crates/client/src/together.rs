@@ -1,4 +1,4 @@
-//! Publishing and deleting several configs as one change.
+//! Publishes and deletes several configs atomically.
 
 use http::header::ALLOW;
 use http::{Method, StatusCode};
@@ -13,16 +13,16 @@ use super::{Client, HttpAnswer, Result};
 pub struct ConfigChange<'a> {
     /// Group of the config.
     pub group: &'a str,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: &'a str,
-    /// The new version; `None` deletes the config. The message of the whole change counts, not its own.
+    /// The new version; `None` deletes the config. Its message is ignored in favour of the message of the batch.
     pub new: Option<NewConfig<'a>>,
-    /// What must be there.
+    /// Precondition on the current version.
     pub condition: Condition<'a>,
 }
 
 impl<'a> ConfigChange<'a> {
-    /// Publishes a config, on the condition of `new`.
+    /// Publishes a config, with the precondition of `new`.
     pub fn publish(group: &'a str, data_id: &'a str, new: NewConfig<'a>) -> ConfigChange<'a> {
         ConfigChange {
             group,
@@ -32,7 +32,7 @@ impl<'a> ConfigChange<'a> {
         }
     }
 
-    /// Deletes a config if its text has this MD5; an empty one stands for any text.
+    /// Deletes a config if its content has this MD5. An empty MD5 matches any content.
     pub fn delete(group: &'a str, data_id: &'a str, md5: &'a str) -> ConfigChange<'a> {
         ConfigChange {
             group,
@@ -46,7 +46,7 @@ impl<'a> ConfigChange<'a> {
         }
     }
 
-    /// The change by the names that a publish uses.
+    /// The change as JSON, with the field names of a publish request.
     pub(super) fn json(&self) -> Value {
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
         if let Some(new) = &self.new {
@@ -68,10 +68,11 @@ impl<'a> ConfigChange<'a> {
 }
 
 impl Client {
-    /// Makes all changes or none of them. Returns `false` if the server cannot do that; then nothing was changed.
+    /// Applies all changes atomically. Returns `false` if the server does not support this, in which case nothing was
+    /// changed.
     ///
     /// # Errors
-    /// A refusal, after which nothing was changed; or no answer.
+    /// The server rejects the request, in which case nothing was changed, or does not respond.
     pub async fn change_together(
         &mut self,
         namespace: &str,
@@ -100,8 +101,8 @@ impl Client {
     }
 }
 
-/// Whether the server cannot change several configs together: the route has only other methods there, or the cluster still
-/// has nodes of an older version.
+/// Whether the server does not support atomic changes: the route allows only other methods, or the cluster still has
+/// nodes of an older version.
 pub(super) fn lacks_route(answer: &HttpAnswer) -> bool {
     let refused = [
         StatusCode::NOT_FOUND,

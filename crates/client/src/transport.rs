@@ -13,10 +13,10 @@ use super::{ClientError, Result, refusals};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 use engine::clock;
 
-/// After a refusal, a token that is older may have expired. A new login takes the server 50 ms of processor time.
+/// Age from which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU time.
 const TOKEN_AGE: Duration = Duration::from_mins(1);
 
-/// Servers that require no login answer a wrong one with this token.
+/// The token that servers with authentication disabled return for invalid credentials.
 const NO_TOKEN: &str = "AUTH_DISABLED";
 
 /// Credentials for the server.
@@ -24,26 +24,27 @@ const NO_TOKEN: &str = "AUTH_DISABLED";
 pub enum Login {
     /// No credentials.
     None,
-    /// Name and password. Several passwords are tried in turn.
+    /// Username and passwords. The passwords are tried in order.
     Password(String, Vec<String>),
     /// A token.
     Token(String),
-    /// No credentials at first. If a request is refused, the function gets a token through the data folder of a node on
-    /// this machine.
+    /// No credentials at first. If a request is rejected, the function obtains a token through the data directory of a
+    /// node on this machine.
     Machine(PathBuf, fn(&Path) -> Option<String>),
 }
 
-/// How current the data in answers must be. Other products ignore the parameter that asks for it.
+/// Read consistency level. Other products ignore the parameter that requests it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Reads {
-    /// As the server is configured.
+    /// The server's configured default.
     #[default]
     Default,
-    /// It includes every acknowledged write, or the request fails. For callers that compare before they write.
+    /// The response reflects every acknowledged write, or the request fails. For callers that compare before they
+    /// write.
     Linearizable,
-    /// The same if possible. Otherwise there is a warning, and the data may be stale from then on.
+    /// Linearizable if possible. Otherwise a warning is reported, and subsequent reads may be stale.
     PreferLinearizable,
-    /// It is what the node has, even if it is lagging.
+    /// The node's local state, even if the node is lagging.
     Local,
 }
 
@@ -66,14 +67,14 @@ pub(super) struct Asked<'a> {
     pub(super) headers: &'a [(&'static str, &'a str)],
 }
 
-/// A complete answer.
+/// A complete HTTP response.
 #[derive(Clone, Debug)]
 pub struct HttpAnswer {
-    /// Status of the answer.
+    /// Response status.
     pub status: StatusCode,
-    /// Headers of the answer.
+    /// Response headers.
     pub headers: HeaderMap,
-    /// Body of the answer.
+    /// Response body.
     pub body: Bytes,
 }
 
@@ -84,16 +85,16 @@ impl HttpAnswer {
     }
 }
 
-/// An answer whose body is still being received.
+/// A response whose body is still being received.
 #[derive(Debug)]
 pub struct Streamed {
-    /// Headers of the answer.
+    /// Response headers.
     pub headers: HeaderMap,
     body: Body,
 }
 
 impl Streamed {
-    /// The next part of the body; `None` at the end.
+    /// The next chunk of the body; `None` at the end.
     ///
     /// # Errors
     /// The connection was interrupted.
@@ -105,12 +106,12 @@ impl Streamed {
 /// Parses the URL of a Nacos-compatible server. The default port is 8848, or 443 with TLS.
 ///
 /// # Errors
-/// The text is not an HTTP URL.
+/// The string is not an HTTP URL.
 pub fn nacos_url(text: &str) -> crate::http::Result<Url> {
     Url::parse_with_port(text, 8848)
 }
 
-/// Access to a server.
+/// An authenticating HTTP connection to a server.
 #[derive(Clone, Debug)]
 pub struct Transport {
     pub(super) http: HttpClient,
@@ -118,21 +119,21 @@ pub struct Transport {
     #[cfg(feature = "grpc")]
     pub(super) grpc_port: Option<u16>,
     pub(super) login: Login,
-    /// The token received by the login.
+    /// The access token from the login.
     pub(super) token: Option<String>,
-    /// Time of the newest login.
+    /// Time of the last login.
     logged_in: Instant,
-    /// Is given the server's warnings.
+    /// Callback for the server's warnings.
     on_warning: fn(&str),
     reads: Reads,
 }
 
 impl Transport {
-    /// Creates the access to `url`: `http://host:port`, optionally followed by the prefix of the server's paths. The
-    /// default prefix is `/nacos`. A name and password in the URL are used unless `login` has some.
+    /// Creates a transport for `url`: `http://host:port`, optionally followed by the server's path prefix. The default
+    /// prefix is `/nacos`. Credentials in the URL are used unless `login` provides some.
     ///
     /// # Errors
-    /// The text is not an HTTP URL, or a file for TLS is unusable.
+    /// The string is not an HTTP URL, or a TLS file is unreadable or invalid.
     pub fn new(url: &str, login: Login, files: &TlsFiles) -> Result<Transport> {
         let url = nacos_url(url)?;
         let tls = url.is_tls.then(|| Tls::new(files)).transpose()?;
@@ -145,10 +146,10 @@ impl Transport {
         )
     }
 
-    /// As [`Transport::new`], by a route with a proxy, a rule for addresses or other limits.
+    /// Like [`Transport::new`], using a route with a proxy, an address rule or custom limits.
     ///
     /// # Errors
-    /// A file for TLS is unusable.
+    /// A TLS file is unreadable or invalid.
     pub fn by(mut route: Route, login: Login) -> Result<Transport> {
         if route.url.prefix.is_empty() {
             "/nacos".clone_into(&mut route.url.prefix);
@@ -173,28 +174,28 @@ impl Transport {
         })
     }
 
-    /// Calls `on_warning` with each warning of the server about a change that it has made.
+    /// Calls `on_warning` with each warning that the server returns for an applied change.
     pub fn with_warnings(mut self, on_warning: fn(&str)) -> Transport {
         self.on_warning = on_warning;
         self
     }
 
-    /// Sets how current the data in answers must be.
+    /// Sets the read consistency level.
     pub fn with_reads(mut self, reads: Reads) -> Transport {
         self.reads = reads;
         self
     }
 
-    /// Takes over a token. Servers limit the number of logins.
+    /// Reuses the token of another transport, because servers rate-limit logins.
     pub(super) fn log_in_like(&mut self, other: &Transport) {
         self.token.clone_from(&other.token);
         self.logged_in = other.logged_in;
     }
 
-    /// Sends a request and reads the whole answer.
+    /// Sends a request and reads the complete response.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`]. A refusal is returned as an answer.
+    /// [`ClientError::Unreachable`]. An error status is returned as a normal response.
     pub(super) async fn ask(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
         self.log_in().await?;
         let answer = self.ask_as_is(asked).await?;
@@ -205,7 +206,7 @@ impl Transport {
         Ok(answer)
     }
 
-    /// Sends a request with a body of this type and reads the whole answer.
+    /// Sends a request with a body of this content type and reads the complete response.
     ///
     /// # Errors
     /// As `Transport::ask`.
@@ -248,7 +249,7 @@ impl Transport {
         Ok(answer)
     }
 
-    /// Sends a request and returns the body as a stream. A refusal is read as a whole.
+    /// Sends a request and returns the body as a stream. An error response is read completely.
     ///
     /// # Errors
     /// As `Transport::ask`.
@@ -278,8 +279,8 @@ impl Transport {
         whole(answer).await.map(Err)
     }
 
-    /// After a refusal, forgets a token that may have expired, or tries to get one through the data folder. Returns whether
-    /// the request can be repeated.
+    /// After a rejection, discards a token that may have expired, or tries to obtain one through the data directory.
+    /// Returns whether the request can be retried.
     fn may_ask_again(&mut self, status: StatusCode) -> bool {
         let is_unknown = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status);
         match &self.login {
@@ -288,9 +289,9 @@ impl Transport {
                 let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_AGE;
                 is_old && self.token.take().is_some()
             }
-            // A node that has just started does not know its users yet, and says that it is not available.
+            // A node that has just started has not loaded its users yet, and reports that it is unavailable.
             Login::Machine(folder, token_of) if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE => {
-                // Also if there is a token: it is not valid after a restart of the node.
+                // Replace an existing token too: a node restart invalidates it.
                 let before = self.token.take();
                 self.token = token_of(folder);
                 self.token.is_some() && self.token != before
@@ -299,7 +300,7 @@ impl Transport {
         }
     }
 
-    /// Gets a token with name and password, if there is none yet.
+    /// Obtains a token with username and password, if there is none yet.
     pub(super) async fn log_in(&mut self) -> Result<()> {
         if self.token.is_some() {
             return Ok(());
@@ -420,7 +421,8 @@ fn encoded(params: &[(&str, &str)]) -> String {
     form.extend_pairs(params).finish()
 }
 
-/// A form. Percent signs triple the size of Chinese text, so a large form escapes only what separates its fields.
+/// Encodes a form body. Percent-encoding triples the size of Chinese text, so a large form escapes only its field
+/// separators.
 fn form_body(params: &[(&str, &str)]) -> String {
     let form = encoded(params);
     if form.len() <= refusals::FORM_BYTES_OF_NACOS {

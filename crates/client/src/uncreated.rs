@@ -1,4 +1,5 @@
-//! Finds namespaces that applications use although nobody has created them. No server has them in its list of namespaces.
+//! Finds implicit namespaces, which applications use although they were never created. No server includes them in its
+//! namespace list.
 
 use std::collections::BTreeSet;
 
@@ -11,22 +12,22 @@ use super::{Client, ClientError, Namespace, Result, text};
 const PAGE: &str = "500";
 /// Maximum number of namespaces that are searched for.
 const IDS_MAX: usize = 10_000;
-/// Maximum number of clients of Nacos 3 that are asked for their services, one request each.
+/// Maximum number of Nacos 3 clients whose services are queried, with one request each.
 const CLIENTS_MAX: usize = 20_000;
 
-/// Number of clients up to which all are asked, even if the counts show no other namespace.
+/// Up to this number of clients, all are queried even if the counts indicate no other namespace.
 const CLIENTS_FEW: usize = 500;
 
-/// Namespaces with configs or services that nobody has created.
+/// Namespaces that contain configs or services but were never created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Uncreated {
-    /// Their ids.
+    /// IDs of the namespaces.
     pub ids: BTreeSet<String>,
-    /// Why there may be more.
+    /// Reason why the list may be incomplete.
     pub gap: Option<String>,
 }
 
-/// Ids of namespaces, with `public` for the default one.
+/// Namespace IDs, with `public` for the default namespace.
 #[derive(Debug)]
 struct Ids(BTreeSet<String>);
 
@@ -44,10 +45,10 @@ impl Ids {
 }
 
 impl Client {
-    /// The namespaces in use that are not among `created`, as far as the server tells them.
+    /// The namespaces in use that are not among `created`, as far as the server reports them.
     ///
     /// # Errors
-    /// No answer.
+    /// The server does not respond.
     pub async fn uncreated_namespaces(&mut self, created: &[Namespace]) -> Result<Uncreated> {
         let mut ids = Ids(created.iter().map(|one| one.id.clone()).collect());
         let searches = if self.is_rnacos().await? {
@@ -82,7 +83,7 @@ impl Client {
         self.used_by_service_names(ids).await
     }
 
-    /// Nacos takes `*` for the namespace of a search.
+    /// Nacos accepts `*` as the namespace of a search.
     async fn used_by_configs(&mut self, created: &[Namespace], ids: &mut Ids) -> Result<()> {
         let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
         let (_, total) = self.page_of_configs(("*", "", ""), &page("1", "1")).await?;
@@ -111,7 +112,7 @@ impl Client {
         if self.is_old {
             return self.used_by_service_names(ids).await;
         }
-        // Nacos 3 tells only what each client has registered.
+        // Nacos 3 reports registrations only per client.
         let clients = self.modern(Method::GET, "/v3/admin/ns/client/list", &[]).await?;
         let clients = clients.as_ref().and_then(Value::as_array);
         let clients = clients.map(Vec::as_slice).unwrap_or_default();
@@ -121,7 +122,7 @@ impl Client {
         for client in clients.iter().take(CLIENTS_MAX).filter_map(Value::as_str) {
             let path = "/v3/admin/ns/client/publish/list";
             let services = match self.modern(Method::GET, path, &[("clientId", client)]).await {
-                // It has left since.
+                // The client disconnected in the meantime.
                 Err(ClientError::NotFound(_)) => continue,
                 services => services?.unwrap_or_default(),
             };
@@ -137,7 +138,7 @@ impl Client {
         Ok(())
     }
 
-    /// Whether the services of these namespaces are all that Nacos 3 counts. It counts every 15 s.
+    /// Whether these namespaces account for all services that Nacos 3 counts. It updates the count every 15 s.
     async fn has_no_other_services(&mut self, ids: &Ids) -> Result<bool> {
         let params = [("onlyStatus", "false")];
         let metrics = self
@@ -150,7 +151,7 @@ impl Client {
         Ok(metrics.and_then(|metrics| metrics.get("serviceCount")?.as_u64()) == Some(known))
     }
 
-    /// Without a namespace, this route lists the services of all.
+    /// Without a namespace, this route lists the services of all namespaces.
     async fn used_by_service_names(&mut self, ids: &mut Ids) -> Result<()> {
         let answer = self.old_json(Method::GET, "/v1/ns/service/names", &[]).await?;
         let all = ["services", "META-INF/services"]

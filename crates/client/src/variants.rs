@@ -1,4 +1,4 @@
-//! Publishes and stops variants of configs.
+//! Publishes and stops gray versions of configs.
 
 use http::Method;
 
@@ -6,7 +6,7 @@ use super::configs::{is_done, modern, old};
 use super::transport::Asked;
 use super::{Attributes, Client, Key, Result};
 
-/// Who sees a variant that is published.
+/// The clients that receive a gray version.
 #[derive(Clone, Copy, Debug)]
 pub enum Audience<'a> {
     /// Clients with these addresses.
@@ -16,10 +16,10 @@ pub enum Audience<'a> {
 }
 
 impl Client {
-    /// Publishes a variant. r-nacos must never be asked: it would replace the config for everybody.
+    /// Publishes a gray version. Never call this on r-nacos, which would replace the config for all clients.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn publish_variant(
         &mut self,
         key: Key<'_>,
@@ -67,10 +67,10 @@ impl Client {
         self.old_with(asked).await.map(drop)
     }
 
-    /// Deletes the beta variant. r-nacos must never be asked: it would delete the config.
+    /// Deletes the beta version. Never call this on r-nacos, which would delete the config.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn stop_beta(&mut self, key: Key<'_>) -> Result<()> {
         let path = "/v3/admin/cs/config/beta";
         let done = match self.modern(Method::DELETE, path, &modern(key)).await? {

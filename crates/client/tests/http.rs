@@ -1,4 +1,4 @@
-//! The client against small servers on this machine.
+//! Tests the HTTP client against small local servers.
 
 use watchdog as _;
 
@@ -48,7 +48,7 @@ async fn talk(socket: impl AsyncRead + AsyncWrite + Unpin, answer: impl Fn(&str)
     }
 }
 
-/// A server that gives `answer` to each request. Returns its address and the number of its connections.
+/// Starts a server that responds to each request with `answer`. Returns its address and its connection count.
 async fn server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = listener.local_addr().expect("an address");
@@ -184,7 +184,7 @@ async fn proxy_login_is_retried_without_decoding() {
     }
 }
 
-/// An answer whose body is this header of the request.
+/// A response whose body is the value of this request header.
 fn echo(asked: &str, header: &str) -> String {
     let value = asked
         .lines()
@@ -196,7 +196,7 @@ fn echo(asked: &str, header: &str) -> String {
     )
 }
 
-/// Accepts one connection over TLS, and answers each request on it with its header `Host`.
+/// Accepts one TLS connection and responds to each request with its `Host` header.
 async fn secured_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
     let key = PrivateKeyDer::try_from(certificate.signing_key.serialize_der()).expect("a key");
     let config = ServerConfig::builder()
@@ -207,7 +207,7 @@ async fn secured_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> Soc
     let at = listener.local_addr().expect("an address");
     tokio::task::spawn(async move {
         let (socket, _) = listener.accept().await.expect("a connection");
-        // The client may refuse the certificate.
+        // The client may reject the certificate.
         if let Ok(socket) = TlsAcceptor::from(Arc::new(config)).accept(socket).await {
             talk(socket, |asked| echo(asked, "host")).await;
         }
@@ -237,7 +237,7 @@ async fn tls_goes_through_a_tunnel_of_the_proxy() {
             .await
             .expect("an open connection");
         let mut target = TcpStream::connect(target).await.expect("the server");
-        // An error only means that one side has ended.
+        // An error only means that one side closed the connection.
         drop(tokio::io::copy_bidirectional(&mut socket, &mut target).await);
     });
     let files = TlsFiles {
@@ -271,7 +271,7 @@ async fn the_header_host_has_no_default_port() {
     }
 }
 
-/// A self-signed certificate that is marked as an authority, as `openssl req -x509` makes it.
+/// A self-signed certificate that is marked as a CA, as `openssl req -x509` creates it.
 fn self_signed(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::CertifiedKey<rcgen::KeyPair> {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     let mut content = rcgen::CertificateParams::new(names).expect("names");

@@ -1,5 +1,6 @@
-//! Checks texts for `tests/suites/syntax`. On standard input each has its format (a byte, the position in [`Format::ALL`]), its
-//! length (four bytes, big-endian) and its UTF-8 bytes. For each there is a line with the error, or an empty one.
+//! Syntax checker for `tests/suites/syntax`. Each document on standard input consists of its format (one byte, an index
+//! into [`Format::ALL`]), its length (four bytes, big-endian) and its UTF-8 bytes. Prints one line per document: the
+//! error, or an empty line.
 
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
@@ -25,7 +26,7 @@ fn main() -> io::Result<()> {
             .err()
             .map(|error| error.to_string().replace(['\n', '\r'], " "));
         writeln!(answers, "{}", error.unwrap_or_default())?;
-        // An empty text asks for everything so far.
+        // An empty document flushes the output.
         if text.is_empty() {
             answers.flush()?;
         }

@@ -26,32 +26,32 @@ pub struct Namespace {
     pub description: String,
     /// Log index of its creation, which determines the order in lists.
     pub created_index: u64,
-    /// Time of creation, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// Time of the newest change, ms since the epoch.
+    /// Time of the latest change, as Unix time in milliseconds.
     pub modified_ms: i64,
 }
 
 /// Requested data of a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamespaceData {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name.
     pub name: String,
     /// Free text.
     pub description: String,
-    /// Time on the proposer's clock, ms since the epoch.
+    /// Time on the proposer's clock, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
 /// Reason why a namespace was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum NamespaceRefusal {
-    /// A namespace with this id exists already.
+    /// A namespace with this ID already exists.
     #[error("the namespace already exists")]
     Exists,
-    /// There is no namespace with this id.
+    /// There is no namespace with this ID.
     #[error("the namespace does not exist")]
     Missing,
     /// The default namespace cannot be changed.
@@ -65,7 +65,7 @@ pub enum NamespaceRefusal {
 /// An item in the list of namespaces, as shown by Nacos.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name; `public` for the default namespace.
     pub name: String,
@@ -84,7 +84,7 @@ pub struct Summary {
 pub struct Namespaces(BTreeMap<NamespaceId, Namespace>);
 
 impl Namespaces {
-    /// The namespace with this id, if a user has created one.
+    /// The namespace with this ID, if a user has created one.
     pub fn get(&self, id: &NamespaceId) -> Option<&Namespace> {
         self.0.get(id)
     }
@@ -126,7 +126,7 @@ impl Namespaces {
         })
     }
 
-    /// Ids in the order of lists: the default namespace first, then by time of creation.
+    /// IDs in list order: the default namespace first, then by creation time.
     pub fn in_order(&self) -> Vec<NamespaceId> {
         let mut made: Vec<_> = self
             .0
@@ -142,7 +142,7 @@ impl Namespaces {
     /// Creates a namespace.
     ///
     /// # Errors
-    /// The request is refused and nothing changes.
+    /// The request is rejected and nothing changes.
     pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceRefusal> {
         if wanted.id.is_default() {
             return Err(NamespaceRefusal::BuiltIn);
@@ -166,7 +166,7 @@ impl Namespaces {
     /// Changes the name and description of a namespace.
     ///
     /// # Errors
-    /// The request is refused and nothing changes.
+    /// The request is rejected and nothing changes.
     pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceRefusal> {
         if wanted.id.is_default() {
             return Err(NamespaceRefusal::BuiltIn);
@@ -181,7 +181,7 @@ impl Namespaces {
     /// Deletes a namespace; configs and services in it remain.
     ///
     /// # Errors
-    /// The request is refused and nothing changes.
+    /// The request is rejected and nothing changes.
     pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceRefusal> {
         if id.is_default() {
             return Err(NamespaceRefusal::BuiltIn);
@@ -198,11 +198,11 @@ impl Namespaces {
 /// Maximum number of keys that may differ in one namespace.
 pub const KEYS_MAX: usize = 200;
 
-/// A colour by which people tell a namespace from the others.
+/// A colour that distinguishes a namespace in the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Colour {
-    /// Usual for production.
+    /// Typically used for production.
     Red,
     /// `orange`
     Orange,
@@ -214,13 +214,14 @@ pub enum Colour {
     Purple,
 }
 
-/// What people have set for a namespace in the console.
+/// Console settings of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
-    /// Its colour.
+    /// Colour of the namespace.
     pub colour: Option<Colour>,
-    /// Keys in configs that keep their values when the console brings a text from another stage, such as addresses of databases.
+    /// Config keys, such as database addresses, that keep their values when the console copies content from another
+    /// environment.
     pub may_differ: BTreeSet<String>,
 }
 

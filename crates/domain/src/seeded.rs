@@ -4,34 +4,34 @@
 //! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug can be
 //! enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
 //!
-//! `src/service/bugs.rs` has the effects of the bugs that only spoil a request or an answer. The others are checked
-//! where they have their effect.
+//! `src/service/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked where
+//! they take effect.
 
 /// A deliberate bug. Each description begins with the value for `SEEDED_BUG`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// `stale-read`: a node answers linearizable reads from its own state, without asking the leader. (The similar bug
-    /// of a leader that does not check whether it still leads, `raft::Bug::R9`, cannot be found with real processes,
-    /// because the old leader steps down before another one is elected. The simulator finds it.)
+    /// `stale-read`: a node serves linearizable reads from its own state, without contacting the leader. (The similar
+    /// bug of a leader that does not check whether it still leads, `raft::Bug::R9`, cannot be found with real
+    /// processes, because the old leader steps down before another one is elected. The simulator finds it.)
     StaleRead,
     /// `lost-ack`: a leader acknowledges entries after appending them, before they are committed.
     LostAck,
     /// `double-apply`: a repeated operation is applied again.
     DoubleApply,
-    /// `applied-apart`: node 2 stores another publish time than the other nodes.
+    /// `applied-apart`: node 2 stores a different publish time from the other nodes.
     AppliedApart,
     /// `unsynced-ack`: followers acknowledge entries, and the leader counts itself, before they are synced
     /// (`raft::Bug::R2`).
     UnsyncedAck,
     /// `cas-ignored`: the expected MD5 of a publish is ignored.
     CasIgnored,
-    /// `gray-is-formal`: publishing a beta or tag variant replaces the formal version.
+    /// `gray-is-formal`: publishing a beta or tag version replaces the stable version.
     GrayIsFormal,
     /// `content-changed`: contents lose their carriage returns and everything after 150,000 bytes.
     ContentChanged,
     /// `remove-ignored`: removing a config reports success but does nothing.
     RemoveIgnored,
-    /// `public-apart`: the namespace ids "public" and "" refer to different namespaces.
+    /// `public-apart`: the namespace IDs "public" and "" refer to different namespaces.
     PublicApart,
     /// `never-told`: clients that listen to configs or subscribe to services are not notified of changes.
     NeverNotified,
@@ -56,7 +56,7 @@ pub enum Bug {
     PushedEmpty,
     /// `dead-stay`: instances remain after their heartbeats, connections or nodes have ended.
     DeadStay,
-    /// `one-takes-all`: an instance with several owners on a node is removed when one of them goes.
+    /// `one-takes-all`: an instance with several owners on a node is removed when one of them is gone.
     OneTakesAll,
     /// `beats-ignored`: heartbeats report success but do not keep instances alive.
     BeatsIgnored,
@@ -72,8 +72,8 @@ pub enum Bug {
     PersistentForgotten,
     /// `empty-at-once`: a restarted node returns empty lists for three seconds, and then its data.
     EmptyAtOnce,
-    /// `login-forgotten`: over gRPC, a request that needs no login, such as a health check, ends the login of its
-    /// connection if it has none.
+    /// `login-forgotten`: over gRPC, a request that needs no login, such as a health check, clears the login of its
+    /// connection if it carries no credentials.
     LoginForgotten,
     /// `no-grace`: the instances of another node are dropped as soon as it cannot be reached.
     NoGrace,
@@ -81,7 +81,7 @@ pub enum Bug {
     NeverLagging,
     /// `revoked-writes`: a write does not carry the revision of the access data that was checked.
     RevokedWrites,
-    /// `clock-trusted`: a node acts on its own wall clock, whatever the other members say and however it jumps.
+    /// `clock-trusted`: a node trusts its own wall clock, even if it jumps or the other members disagree.
     ClockTrusted,
 }
 

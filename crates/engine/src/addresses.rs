@@ -1,25 +1,26 @@
-//! Counts the open connections of each address.
+//! Counts open connections per client address.
 //!
-//! One application that leaks connections can fill a port. So beyond its limit, a port takes a further tenth from addresses
-//! that hold few. Below the limit nobody is refused, because a whole fleet may stand behind one address.
+//! A single application that leaks connections can exhaust a port's connection limit. Above the limit, a port therefore
+//! accepts 10% more connections from addresses that have few. Below the limit no connection is rejected, because a
+//! whole fleet may be behind one address.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// An address with fewer connections than this may use the further tenth.
+/// An address with fewer connections than this may use the 10% headroom.
 const FEW: usize = 100;
 
-/// The number of connections of each address that has any.
+/// Number of open connections per address. Addresses without connections have no entry.
 #[derive(Debug, Default)]
 pub struct Addresses(Mutex<HashMap<IpAddr, usize>>);
 
-/// A counted connection, until this is dropped.
+/// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
 pub struct Held {
     addresses: Arc<Addresses>,
     address: IpAddr,
-    /// Number of connections of the address when this one began, including it.
+    /// Number of connections from the address when this one was opened, including this one.
     number: usize,
 }
 
@@ -43,18 +44,19 @@ impl Addresses {
 }
 
 impl Held {
-    /// The address of the connection.
+    /// The remote address of the connection.
     pub fn address(&self) -> IpAddr {
         self.address
     }
 
-    /// Its place among the connections of its address, from 1. It only moves up when fewer are left than that.
+    /// Rank of this connection among those from its address, starting at 1. The rank only decreases when the number of
+    /// connections falls below it.
     pub fn place(&self) -> usize {
         let count = self.addresses.counts().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())
     }
 
-    /// Number of connections up to which a port with the limit `max` takes this one.
+    /// The connection limit that applies to this connection on a port with the limit `max`.
     pub fn room(&self, max: usize) -> usize {
         if self.number <= FEW { with_tenth(max) } else { max }
     }
@@ -70,7 +72,7 @@ impl Drop for Held {
     }
 }
 
-/// A limit of connections and the further tenth.
+/// Returns the connection limit plus 10% headroom.
 pub fn with_tenth(max: usize) -> usize {
     max.saturating_add(max / 10)
 }

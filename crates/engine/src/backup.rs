@@ -1,4 +1,4 @@
-//! Backup files: reading the manifest, verifying a file, listing its contents, and restoring it into a data folder.
+//! Backup files: reading the manifest, verifying a file, listing its contents, and restoring it into a data directory.
 //! `storage::backup` defines the file format.
 
 use std::fs;
@@ -24,11 +24,11 @@ use domain::state::{FEATURE_LEVEL_MAX, RowError};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Manifest {
-    /// Time at which the backup was started, ms since the epoch.
+    /// Time at which the backup was started, as Unix time in milliseconds.
     pub made_ms: i64,
-    /// Id of the node that made it.
+    /// ID of the node that created the backup.
     pub node: u64,
-    /// Id of the cluster.
+    /// ID of the cluster.
     pub cluster: String,
     /// Version of the server.
     pub version: String,
@@ -36,14 +36,14 @@ pub struct Manifest {
     pub feature_level: u32,
     /// Log index of the state in the backup.
     pub index: u64,
-    /// Term of that entry.
+    /// Term of the log entry at `index`.
     pub term: u64,
     /// Whether a majority confirmed, at the start of the backup, that the node's state was up to date.
     pub is_current: bool,
-    /// Whether it contains users, permissions and the audit log.
+    /// Whether the backup contains users, permissions and the audit log.
     pub with_users: bool,
-    /// Whether it contains the hashes of passwords and the secrets that sign login tokens. `None` in a backup of a cluster
-    /// below feature level 3: it has the hashes only.
+    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if the cluster was
+    /// below feature level 3: such a backup contains only the hashes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_secrets: Option<bool>,
 }
@@ -52,11 +52,11 @@ pub struct Manifest {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Counts {
-    /// Namespaces without the default one.
+    /// Namespaces, excluding the default one.
     pub namespaces: u64,
     /// Configs.
     pub configs: u64,
-    /// Variants of configs.
+    /// Gray versions of configs.
     pub variants: u64,
     /// Earlier versions of configs.
     pub history: u64,
@@ -64,15 +64,16 @@ pub struct Counts {
     pub instances: u64,
     /// Users.
     pub users: u64,
-    /// Rows with a secret. The manifest does not tell: version 0.3 left some in backups without users.
+    /// Rows that contain a secret. The manifest is not reliable for this: version 0.3 left some in backups without
+    /// users.
     #[serde(skip)]
     pub secrets: u64,
 }
 
-/// Reason why a backup could not be made or used.
+/// Error when creating or using a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// The file is damaged or incomplete, or the target folder is not empty.
+    /// The file is corrupt or incomplete, or the target directory is not empty.
     #[error(transparent)]
     Storage(#[from] OpenError),
     /// A row cannot be decoded.
@@ -84,12 +85,12 @@ pub enum BackupError {
     /// A file could not be written.
     #[error("{}: {source}", path.display())]
     Store {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// The reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The backup was made at a feature level that this version does not support.
+    /// The backup was created at a feature level that this version does not support.
     #[error(
         "the backup was created at feature level {found}, but this server version supports levels up to \
          {FEATURE_LEVEL_MAX}: use version {version} or newer"
@@ -97,7 +98,7 @@ pub enum BackupError {
     FeatureLevel {
         /// Feature level of the backup.
         found: u32,
-        /// Version of the server that made it.
+        /// Version of the server that created the backup.
         version: String,
     },
 }
@@ -111,10 +112,10 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// Opens a file and reads the manifest. The rest is read when it is needed.
+    /// Opens a file and reads the manifest. The rest is read on demand.
     ///
     /// # Errors
-    /// The file is not a backup, or was made by a version that this one cannot read.
+    /// The file is not a backup, or was created by an incompatible version.
     pub fn open(path: &Path) -> Result<Backup, BackupError> {
         let file = BackupFile::open(path)?;
         let manifest: Manifest = serde_json::from_slice(file.manifest())?;
@@ -140,7 +141,7 @@ impl Backup {
     /// Reads the whole file and counts its items.
     ///
     /// # Errors
-    /// The file is damaged or incomplete.
+    /// The file is corrupt or incomplete.
     pub fn verify(&self) -> Result<Counts, BackupError> {
         let mut counts = Counts::default();
         for row in self.file.rows()? {
@@ -160,8 +161,8 @@ impl Backup {
         Ok(counts)
     }
 
-    /// Everything in the file that has a meaning outside its cluster: namespaces, then configs, then their variants, then
-    /// their history, then users, roles and permissions.
+    /// Iterates over all rows that are portable to another cluster, in this order: namespaces, configs, gray versions,
+    /// config history, users, roles and permissions.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -170,10 +171,10 @@ impl Backup {
         Ok(rows.map(|row| Ok(stored(row?)?)))
     }
 
-    /// Calls `found` for every config, ordered by namespace, group and data id.
+    /// Calls `found` for every config, ordered by namespace, group and Data ID.
     ///
     /// # Errors
-    /// The file is damaged. `found` may have been called for some configs before.
+    /// The file is corrupt. `found` may already have been called for some configs.
     pub fn configs(&self, mut found: impl FnMut(Detail)) -> Result<(), BackupError> {
         for row in self.file.rows()? {
             if let Stored::Config(detail) = stored(row?)? {
@@ -183,18 +184,18 @@ impl Backup {
         Ok(())
     }
 
-    /// Checks whether [`Backup::restore`] would accept a folder. Creates and changes nothing.
+    /// Checks whether [`Backup::restore`] would accept a directory, without modifying anything.
     ///
     /// # Errors
-    /// The folder is not empty, or the disk has too little space.
+    /// The directory is not empty, or there is not enough disk space.
     pub fn check_target(&self, dir: &Path) -> Result<(), BackupError> {
         Ok(storage::backup::check(dir, &self.file)?)
     }
 
-    /// Restores the backup into a new data folder, for the only node of a new cluster.
+    /// Restores the backup into a new data directory, for the only node of a new cluster.
     ///
     /// # Errors
-    /// The folder is not empty, the backup is damaged, or the disk is full.
+    /// The directory is not empty, the backup is corrupt, or the disk is full.
     pub fn restore(&self, dir: &Path, node: u64, address: &str) -> Result<ClusterId, BackupError> {
         use rand::RngExt as _;
         let new = NewNode {
@@ -211,8 +212,8 @@ impl Backup {
     }
 }
 
-/// A backup that is being written. It gets its final name after it was read again and verified. Otherwise its file is
-/// deleted.
+/// A backup that is being written. The file is renamed to its final name once it has been read back and verified, and
+/// is deleted otherwise.
 #[derive(Debug)]
 pub struct Unfinished {
     path: PathBuf,
@@ -236,11 +237,11 @@ impl Unfinished {
         }
     }
 
-    /// Verifies the file and gives it the name that `name` makes from its manifest. Returns the manifest, the number of
-    /// items and the size in bytes.
+    /// Verifies the file and renames it to the name that `name` derives from the manifest. Returns the manifest, the
+    /// item counts and the size in bytes.
     ///
     /// # Errors
-    /// The file is not complete, or the disk fails.
+    /// The file is incomplete, or an I/O error occurred.
     pub fn keep_as(
         self,
         name: impl FnOnce(&Manifest) -> PathBuf,
@@ -274,8 +275,8 @@ impl Write for Unfinished {
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // After `keep_as` the file has another name, so this does nothing. If a partial file cannot be deleted, its
-        // name shows that it is incomplete.
+        // After `keep_as` the file has been renamed, so this is a no-op. If a partial file cannot be deleted, its name
+        // shows that it is incomplete.
         drop(fs::remove_file(&self.path));
     }
 }

@@ -1,10 +1,11 @@
-//! Divides the memory of a node among connections, instances, listeners and rendered answers.
+//! Divides the memory of a node among connections, instances, listeners and cached responses.
 //!
-//! The shares are parts of what is left after the configs and `BASE_BYTES`, so they shrink while configs are added. A
-//! tenth is given to nobody: requests, imports and the allocator need it. Each share has a minimum, whatever the memory.
+//! Each budget is a percentage of the memory that remains after the configs and `BASE_BYTES`, so budgets shrink as
+//! configs are added. 10% is left unassigned for requests, imports and the allocator. Each budget has a minimum that is
+//! independent of the memory size.
 //!
-//! This module only calculates. The owner of each resource asks for its limit, and refuses what exceeds it. Nothing
-//! that was accepted is dropped when a limit falls.
+//! This module only computes the limits. The owner of each resource queries its limit and rejects requests that exceed
+//! it. Nothing that was already accepted is dropped when a limit decreases.
 
 mod machine;
 mod share;
@@ -14,64 +15,67 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 pub use machine::memory_bytes;
 pub use share::{Share, lost_node_notice};
 
-/// Memory of a node without clients and configs, with its caches and queues.
+/// Baseline memory usage of a node without clients or configs, including its caches and queues.
 const BASE_BYTES: usize = 256 << 20;
 
-/// Shares in percent. Listeners and subscriptions have one together.
+/// Budgets in percent. Listeners and subscriptions share one budget.
 const CONNECTIONS_PERCENT: usize = 40;
 const REGISTRY_PERCENT: usize = 25;
 const WATCHES_PERCENT: usize = 20;
 const ANSWERS_PERCENT: usize = 5;
 
-/// Memory of a gRPC client that listens, with its socket in the kernel (docs/benchmarks.md).
+/// Memory used by a listening gRPC client, including its kernel socket (docs/benchmarks.md).
 const CONNECTION_BYTES: usize = 36 << 10;
-/// Memory of an instance without metadata in a service of ten. Only for estimates: the registry counts its own bytes.
+/// Memory used by an instance without metadata in a service of ten instances. Only for estimates: the registry tracks
+/// its actual size.
 pub const INSTANCE_BYTES: usize = 600;
 
-/// Number of gRPC connections that every node accepts.
+/// Lower bound of the gRPC connection limit.
 pub const CONNECTIONS_MIN: usize = 16_384;
-/// Number of records that every node writes for its own clients, however many it has of other nodes.
+/// Number of records that a node always accepts from its own clients, regardless of how many records it stores for
+/// other nodes.
 pub const OWN_RECORDS_MIN: usize = 1_000_000;
-/// Memory that listeners get on every node. Subscriptions get as much again.
+/// Minimum memory budget for listeners. Subscriptions have a separate minimum of the same size.
 pub const WATCH_BYTES_MIN: usize = 256 << 20;
-/// Memory that rendered answers get on every node.
+/// Minimum memory budget for cached responses.
 const ANSWER_BYTES_MIN: usize = 128 << 20;
 
-/// What clients watch.
+/// The kind of resource that clients watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Watched {
-    /// Configs, by listeners.
+    /// Configs, watched by listeners.
     Configs,
-    /// Services, by subscriptions.
+    /// Services, watched by subscriptions.
     Services,
 }
 
 /// The limits of a node. There is one per server.
 #[derive(Debug)]
 pub struct Capacity {
-    /// Memory that the node may use; 0 if it is not known.
+    /// Memory that the node may use; 0 if unknown.
     memory_bytes: usize,
-    /// The number of connections, if the operator has chosen one.
+    /// The connection limit, if the operator has configured one.
     connections_chosen: Option<usize>,
-    /// Number of gRPC connections that the limit of open files allows.
+    /// Number of gRPC connections that the open file limit allows.
     connections_by_files: usize,
-    /// Memory of all configs.
+    /// Memory used by all configs.
     stored_bytes: AtomicUsize,
-    /// Memory that listeners are charged with.
+    /// Memory charged to listeners.
     listener_bytes: AtomicUsize,
-    /// Memory that subscriptions are charged with.
+    /// Memory charged to subscriptions.
     subscription_bytes: AtomicUsize,
 }
 
 impl Default for Capacity {
-    /// Each share has its minimum.
+    /// Sets each budget to its minimum.
     fn default() -> Capacity {
         Capacity::new(0, CONNECTIONS_MIN, usize::MAX)
     }
 }
 
 impl Capacity {
-    /// A `connections_max` that differs from [`connections_for`] is the operator's choice, and replaces that share.
+    /// A `connections_max` that differs from [`connections_for`] was configured by the operator, and overrides the
+    /// connection budget.
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,
@@ -83,65 +87,66 @@ impl Capacity {
         }
     }
 
-    /// Memory that the node may use; 0 if it is not known.
+    /// Memory that the node may use; 0 if unknown.
     pub fn memory_bytes(&self) -> usize {
         self.memory_bytes
     }
 
-    /// Sets the memory of all configs.
+    /// Sets the memory used by all configs.
     pub fn set_stored_bytes(&self, bytes: usize) {
         self.stored_bytes.store(bytes, Relaxed);
     }
 
-    /// Maximum number of gRPC connections, if there are enough files.
+    /// Maximum number of gRPC connections, ignoring the open file limit.
     pub fn connections_max(&self) -> usize {
         let by_memory = || connections_in(self.share(CONNECTIONS_PERCENT));
         self.connections_chosen.unwrap_or_else(by_memory)
     }
 
-    /// True if the operator has chosen the number of connections.
+    /// Returns whether the operator has configured the connection limit.
     pub fn has_chosen_connections(&self) -> bool {
         self.connections_chosen.is_some()
     }
 
-    /// Maximum number of gRPC connections with the present limit of open files.
+    /// Maximum number of gRPC connections under the current open file limit.
     pub fn connections_possible(&self) -> usize {
         self.connections_max().min(self.connections_by_files)
     }
 
-    /// Memory for the instances of all nodes. Beyond it, a node still writes [`OWN_RECORDS_MIN`] records.
+    /// Memory budget for the instances of all nodes. Above it, a node still accepts up to [`OWN_RECORDS_MIN`] records
+    /// of its own.
     pub fn registry_bytes_max(&self) -> usize {
         self.share(REGISTRY_PERCENT)
     }
 
-    /// Memory for rendered answers.
+    /// Memory budget for cached responses.
     pub fn answer_bytes_max(&self) -> usize {
         self.share(ANSWERS_PERCENT).max(ANSWER_BYTES_MIN)
     }
 
-    /// Memory that these watches are charged with.
+    /// Memory charged to watches of this kind.
     pub fn watch_bytes(&self, of: Watched) -> usize {
         self.watch_counter(of).load(Relaxed)
     }
 
-    /// Memory that is left for further watches of this kind.
+    /// Remaining memory budget for watches of this kind.
     pub fn watch_bytes_left(&self, of: Watched) -> usize {
         let all = self.watch_bytes(Watched::Configs) + self.watch_bytes(Watched::Services);
         let of_share = self.share(WATCHES_PERCENT).saturating_sub(all);
         of_share.max(WATCH_BYTES_MIN.saturating_sub(self.watch_bytes(of)))
     }
 
-    /// Charges new watches.
+    /// Charges new watches to the budget.
     pub fn charge(&self, of: Watched, bytes: usize) {
         self.watch_counter(of).fetch_add(bytes, Relaxed);
     }
 
-    /// Returns what removed watches were charged with.
+    /// Releases the memory that was charged to removed watches.
     pub fn release(&self, of: Watched, bytes: usize) {
         self.watch_counter(of).fetch_sub(bytes, Relaxed);
     }
 
-    /// Memory of the node if every share is full. It exceeds [`Capacity::memory_bytes`] on small nodes.
+    /// Memory usage of the node when every budget is exhausted. It exceeds [`Capacity::memory_bytes`] on small nodes.
     pub fn full_bytes(&self) -> usize {
         let parts = [
             BASE_BYTES,
@@ -167,7 +172,7 @@ impl Capacity {
     }
 }
 
-/// Maximum number of gRPC connections of a node with this memory and without configs.
+/// Maximum number of gRPC connections for a node with this much memory and no configs.
 pub fn connections_for(memory_bytes: usize) -> usize {
     connections_in(share_of(memory_bytes, CONNECTIONS_PERCENT))
 }

@@ -14,8 +14,8 @@ pub fn now() -> Instant {
     Instant::now()
 }
 
-/// The wall clock in ms since the epoch. It can jump forwards and backwards, so it is only used for display and as data
-/// in commands, never for decisions.
+/// Wall-clock time as Unix time in milliseconds. It can jump forwards and backwards, so it is only used for display and
+/// as data in commands, never for decisions.
 pub fn wall_ms() -> i64 {
     let since_epoch = SystemTime::now()
         .duration_since(UNIX_EPOCH)

@@ -14,8 +14,8 @@ pub enum Error {
     Missing {
         /// Name of the parameter in the request.
         name: &'static str,
-        /// Type of the parameter as the Java server names it in its answer. Empty for a field of a form object, for
-        /// which the answer has another text.
+        /// Type of the parameter as the Java server names it in its response. Empty for a field of a form object, for
+        /// which the response has a different message.
         kind: &'static str,
     },
     /// A parameter cannot be converted to its type.
@@ -23,7 +23,7 @@ pub enum Error {
     Unreadable {
         /// The type as the Java server names it.
         kind: &'static str,
-        /// The given text.
+        /// The value that was supplied.
         text: String,
     },
     /// A parameter violates the rules for characters and lengths, which apply to all requests (nacos-protocol.md,
@@ -36,92 +36,92 @@ pub enum Error {
     /// The requested item does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// There is no namespace with this id.
+    /// There is no namespace with this ID.
     #[error("namespaceId [ {id} ] not exist")]
     NoNamespace {
-        /// The given id.
+        /// The requested namespace ID.
         id: String,
     },
-    /// A namespace with this id exists already.
+    /// A namespace with this ID already exists.
     #[error("the namespaceId is existed, namespaceId: {id}")]
     NamespaceTaken {
-        /// The id.
+        /// The namespace ID.
         id: String,
     },
-    /// The id or name is not allowed for a namespace.
+    /// The namespace ID or name is invalid.
     #[error("{0}")]
     NamespaceIllegal(String),
     /// Compare-and-set failed, because the content differs from the expected one.
     #[error("Cas publish fail, server md5 may have changed.")]
     CasMismatch,
-    /// The request does not fit what is stored. Nothing was done.
+    /// The request conflicts with the stored state. Nothing was changed.
     #[error("{0}")]
     Conflict(String),
-    /// A rule asks others to approve the change first.
+    /// An approval rule requires other users to approve the change first.
     #[error(
         "others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY"
     )]
     NeedsApproval,
-    /// A variant cannot be published.
+    /// A gray version cannot be published.
     #[error("{text}")]
     Gray {
-        /// Code of Nacos (20010 to 20013).
+        /// Nacos error code (20010 to 20013).
         code: i32,
-        /// What is wrong.
+        /// The error message.
         text: String,
     },
-    /// A naming request is refused.
+    /// A naming request was rejected.
     #[error("{text}")]
     Naming {
         /// The reason.
         refusal: NamingRefusal,
-        /// The text of the Java server.
+        /// The error message, as the Java server words it.
         text: String,
     },
-    /// A request of the AI registry is refused.
+    /// An AI registry request was rejected.
     #[error("{text}")]
     Ai {
         /// The reason.
         refusal: AiRefusal,
-        /// Text for people.
+        /// The human-readable error message.
         text: String,
     },
     /// The request exceeds a limit.
     #[error("{0}")]
     TooLarge(String),
-    /// Temporarily unavailable. Nothing was done, so a retry is safe.
+    /// Temporarily unavailable. Nothing was changed, so a retry is safe.
     #[error("{0}")]
     Unavailable(String),
-    /// The server is overloaded. Nothing was done, so a later retry is safe.
+    /// The server is overloaded. Nothing was changed, so a later retry is safe.
     #[error("{0}")]
     Overloaded(String),
-    /// It is unknown whether the operation was carried out. After a retry it may have been carried out twice.
+    /// It is unknown whether the operation was executed. A retry may execute it twice.
     #[error("{0}")]
     Indeterminate(String),
-    /// The caller lacks the permission.
+    /// The caller does not have the required permission.
     #[error(transparent)]
     Denied(#[from] domain::access::Denied),
-    /// An internal error of the server.
+    /// An internal server error.
     #[error("{0}")]
     Internal(String),
 }
 
-/// Reason why a naming request is refused. Each has its own code in API v2 and later.
+/// Reason why a naming request was rejected. Each has its own code in API v2 and later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NamingRefusal {
     /// The instance cannot be changed in this way.
     Instance,
-    /// The type of selector is unknown.
+    /// The selector type is unknown.
     Selector,
-    /// The service exists already.
+    /// The service already exists.
     ServiceExists,
     /// The service does not exist.
     NoService,
     /// The service still has instances.
     ServiceNotEmpty,
-    /// The health cannot be set, because it is determined by checks.
+    /// The health status cannot be set, because it is determined by health checks.
     Checked,
-    /// The weight is not allowed.
+    /// The weight is invalid.
     Weight,
     /// The service has instances of the other kind (ephemeral or persistent).
     WrongKind,
@@ -129,29 +129,29 @@ pub enum NamingRefusal {
     Other,
 }
 
-/// Reason why a request of the AI registry is refused. Each has its own code in Nacos.
+/// Reason why an AI registry request was rejected. Each has its own code in Nacos.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AiRefusal {
     /// There is no such MCP server.
     NoServer,
     /// The MCP server has no such version.
     NoServerVersion,
-    /// The MCP server has this version already.
+    /// This version of the MCP server already exists.
     ServerVersionExists,
     /// There is no such agent.
     NoAgent,
     /// The agent has no such version.
     NoAgentVersion,
-    /// The agent has this version already, with another card.
+    /// This version of the agent already exists, with a different card.
     AgentVersionExists,
-    /// There is something of this name already.
+    /// A resource with this name already exists.
     Exists,
-    /// No address of the client is known. It registers all of them again.
+    /// No endpoint of the client is known. The client then registers all its endpoints again.
     NoClient,
 }
 
-/// An error with its causes in one line. Many error texts already contain their cause, so that they are complete when
-/// printed alone. A cause is only appended if the text does not contain it.
+/// Formats an error and its causes on one line. Many error messages already contain their cause, so that they are
+/// complete when printed alone. A cause is only appended if the message does not contain it.
 pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -166,7 +166,7 @@ pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
 }
 
 impl Error {
-    /// Returns whether nothing was done and the same request can safely be sent again.
+    /// Returns whether nothing was changed and the same request can safely be retried.
     pub fn retryable(&self) -> bool {
         matches!(self, Error::Unavailable(_) | Error::Overloaded(_))
     }
@@ -178,8 +178,8 @@ impl Error {
 }
 
 impl From<ProposeError> for Error {
-    /// IMPORTANT: all errors except `Unknown` guarantee that nothing was done. Clients rely on this when they receive
-    /// "unavailable".
+    /// IMPORTANT: all errors except `Unknown` guarantee that nothing was written. Clients rely on this when they
+    /// receive "unavailable".
     fn from(error: ProposeError) -> Error {
         let text = error.to_string();
         match error {

@@ -1,6 +1,6 @@
-//! What runs below the use cases: the node loop, links between nodes, the registry, notifications, and what they share,
-//! such as settings, logs and TLS. Nothing here knows a request of a client. docs/architecture.md describes the modules
-//! and which of them may use which others.
+//! The runtime below the service layer: the node loop, links between nodes, the registry, push notifications, and
+//! shared infrastructure such as settings, logging and TLS. This crate does not interpret client requests.
+//! docs/architecture.md describes the modules and their allowed dependencies.
 
 pub mod addresses;
 pub mod backup;

@@ -1,6 +1,6 @@
-//! Requests of the commands `rnacos user`, `role` and `permission` to the running node. They are exchanged through two
-//! files in its data folder. No login is required, because anyone with write access to the folder has access to all
-//! data anyway.
+//! Requests from the commands `rnacos user`, `role` and `permission` to the running node. They are exchanged through
+//! two files in its data directory. No login is required, because a user with write access to the directory has access
+//! to all data anyway.
 
 mod address;
 mod arrivals;
@@ -15,14 +15,15 @@ pub use self::address::{LocalNode, NodeAddress};
 pub use self::arrivals::Arrivals;
 use crate::platform;
 
-/// File with the request, written by the command. The node removes it after it has answered.
+/// The request file, written by the command. The node removes it after responding.
 const REQUEST: &str = "errand";
-/// File with the answer, written by the node. The command removes it after it has read it.
+/// The response file, written by the node. The command removes it after reading it.
 const ANSWER: &str = "errand.answer";
 
-/// The beginning of a refusal to remove something that does not exist. Commands recognize it, also from version 0.4.
+/// Prefix of the error for removing an item that does not exist. Commands recognize it, also in responses from version
+/// 0.4.
 pub const NOT_FOUND: &str = "nothing was changed: ";
-/// The beginning of a line in an answer to a change that belongs on standard error.
+/// Prefix of a response line that the command must print to standard error.
 pub const WARNING: &str = "warning: ";
 
 /// A request to the node.
@@ -36,7 +37,7 @@ pub enum LocalCommand {
         /// Hash of the password.
         hash: String,
     },
-    /// As [`LocalCommand::ResetPassword`], but those who are logged in stay so until their tokens expire.
+    /// Like [`LocalCommand::ResetPassword`], but existing logins stay valid until their tokens expire.
     ChangePassword {
         /// Name of the user.
         user: String,
@@ -57,14 +58,14 @@ pub enum LocalCommand {
     },
     /// List users.
     Users,
-    /// Give a role to a user.
+    /// Assign a role to a user.
     Bind {
         /// The role.
         role: String,
         /// The user.
         user: String,
     },
-    /// Take a role from a user, or delete the role.
+    /// Remove a role from a user, or delete the role.
     Unbind {
         /// The role.
         role: String,
@@ -93,11 +94,11 @@ pub enum LocalCommand {
     },
     /// List permissions.
     Permissions,
-    /// As [`LocalCommand::Roles`], with a JSON object in each line.
+    /// Like [`LocalCommand::Roles`], with one JSON object per line.
     RolesAsJson,
-    /// As [`LocalCommand::Permissions`], with a JSON object in each line.
+    /// Like [`LocalCommand::Permissions`], with one JSON object per line.
     PermissionsAsJson,
-    /// Create a temporary token with the rights of an administrator.
+    /// Create a temporary token with administrator permissions.
     Ticket,
 }
 
@@ -116,20 +117,20 @@ impl LocalCommand {
     }
 }
 
-/// The node's answer.
+/// The node's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LocalAnswer {
-    /// The request was carried out. Contains the lines of a list, if one was requested.
+    /// The request was executed. Contains the lines of a list, if one was requested.
     Done(Vec<String>),
-    /// The request was refused, with the reason.
+    /// The request was rejected, with the reason.
     Refused(String),
 }
 
-/// Reserves the two files for one command. Returns `None` while another command uses them.
+/// Locks the two files for one command. Returns `None` while another command is using them.
 ///
 /// # Errors
-/// The folder cannot be opened or locked.
+/// The directory cannot be opened or locked.
 pub fn reserve(folder: &Path) -> io::Result<Option<File>> {
     let folder = platform::folder_lock(folder)?;
     match folder.try_lock() {
@@ -143,13 +144,13 @@ impl LocalCommand {
     /// Writes the request for the node, replacing an earlier one.
     ///
     /// # Errors
-    /// The folder is not writable.
+    /// The directory is not writable.
     pub fn leave(&self, folder: &Path) -> io::Result<()> {
         remove(&folder.join(ANSWER))?;
         write(folder, REQUEST, &serde_json::to_string(self)?)
     }
 
-    /// The request waiting for the node, if there is one.
+    /// Reads the pending request, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or is not a valid request.
@@ -160,21 +161,21 @@ impl LocalCommand {
 }
 
 impl LocalAnswer {
-    /// Removes the request and writes the answer for the command. Does nothing if another request has replaced it
-    /// meanwhile, because the command that waits now would take the answer for its own.
+    /// Removes the request and writes the response for the command. Does nothing if another request has replaced it in
+    /// the meantime, because the command that is now waiting would mistake the response for its own.
     ///
     /// # Errors
-    /// The folder is not writable.
+    /// The directory is not writable.
     pub fn give(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
         if LocalCommand::find(folder)?.as_ref() != Some(to) {
             return Ok(());
         }
-        // The request is removed first: once the answer is there, the next command can write its own request.
+        // The request is removed first: once the response exists, the next command can write its own request.
         remove(&folder.join(REQUEST))?;
         write(folder, ANSWER, &serde_json::to_string(self)?)
     }
 
-    /// Reads and removes the node's answer, if there is one.
+    /// Reads and removes the node's response, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or removed.
@@ -186,8 +187,8 @@ impl LocalAnswer {
     }
 }
 
-/// Writes a file that only the owner of the folder can read. The owner is set explicitly, because the command may run
-/// as root and the node as another user.
+/// Writes a file that only the owner of the directory can read. The owner is set explicitly, because the command may
+/// run as root and the node as another user.
 fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
     let (path, draft) = (folder.join(name), folder.join(format!("{name}.tmp")));
     remove(&draft)?;

@@ -1,33 +1,33 @@
-//! The limit of open files, which all ports share.
+//! The open file limit, which all ports share.
 //!
-//! Each connection is an open file, like each table and journal of the data folder. If clients could take all of them,
-//! this node could neither write its log nor accept other nodes. So a part is reserved for the node itself. The rest is
-//! for clients, and some of it can only be used by each protocol, so that clients of one never lock out those of the
-//! other, or health checks.
+//! Each connection uses a file descriptor, as does each table and journal in the data directory. If clients could take
+//! all of them, this node could neither write its log nor accept other nodes. Some descriptors are therefore reserved
+//! for the node itself. The rest are for clients, with a reserved quota for each protocol, so that clients of one
+//! protocol never lock out those of the other, or health checks.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Files reserved for the node itself: logs, tables, other nodes, health checks, uploads. With a limit below twice this
-/// number, half of the limit is reserved.
+/// File descriptors reserved for the node itself: logs, tables, other nodes, health checks, uploads. If the limit is
+/// below twice this number, half of the limit is reserved.
 const RESERVED: usize = 1_024;
 
-/// Maximum number of connections that only one protocol can use, and its part of all connections.
+/// Maximum number of connections reserved for each protocol, and the divisor that gives this quota from the total.
 const OWN_MAX: usize = 1_024;
 const OWN_PART: usize = 8;
 
 /// Protocol of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// The HTTP port and the port of the console.
+    /// The HTTP port and the console port.
     Http,
     /// The gRPC port.
     Grpc,
 }
 
-/// Counts the open connections of clients.
+/// Counts the open client connections.
 #[derive(Debug)]
 pub struct OpenFiles {
-    /// Limit of open files of this process; `None` if there is none.
+    /// Open file limit of this process; `None` if unlimited.
     limit: Option<usize>,
     open: Mutex<Open>,
 }
@@ -40,13 +40,13 @@ struct Open {
 }
 
 impl OpenFiles {
-    /// Shares the limit of open files of this process.
+    /// Creates the budget from the open file limit of this process.
     pub fn of_process() -> Arc<OpenFiles> {
         let limit = crate::platform::open_files_max();
         OpenFiles::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
 
-    /// Shares this limit of open files; `None` for no limit.
+    /// Creates the budget from this open file limit; `None` for unlimited.
     pub fn new(limit: Option<usize>) -> Arc<OpenFiles> {
         Arc::new(OpenFiles {
             limit,
@@ -54,7 +54,7 @@ impl OpenFiles {
         })
     }
 
-    /// Maximum number of connections of clients.
+    /// Maximum number of client connections.
     fn connections_max(&self) -> usize {
         self.limit
             .map_or(usize::MAX, |limit| limit - RESERVED.min(limit / 2))
@@ -66,7 +66,7 @@ impl OpenFiles {
         all - (all / OWN_PART).min(OWN_MAX)
     }
 
-    /// Counts a new connection until the result is dropped. `None` if it must be refused.
+    /// Counts a new connection until the returned guard is dropped. `None` if the connection must be rejected.
     pub fn take(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
         let all = self.connections_max();
         let own = (all / OWN_PART).min(OWN_MAX);
@@ -85,7 +85,7 @@ impl OpenFiles {
         })
     }
 
-    /// Explains to operators why a connection was refused.
+    /// Explains to operators why a connection was rejected.
     pub fn refusal(&self) -> String {
         let limit = self
             .limit
@@ -102,7 +102,7 @@ impl OpenFiles {
     }
 }
 
-/// A counted connection.
+/// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
 pub struct OpenFile {
     files: Arc<OpenFiles>,

@@ -1,7 +1,8 @@
-//! What differs between operating systems, beside the calls in [`storage::platform`]: signals, limits and figures of the
-//! process, socket options, and the names and modes of files. What a system lacks is left out, not imitated.
+//! Platform-specific code, apart from the calls in [`storage::platform`]: signals, process limits and statistics,
+//! socket options, and file names and modes. Features that an OS does not have are omitted, not emulated.
 //!
-//! `unix` and `windows` offer the same items, and so do `linux` and `not_linux`. The first of each pair documents them.
+//! `unix` and `windows` export the same items, and so do `linux` and `not_linux`. The first of each pair documents
+//! them.
 
 #[cfg(target_os = "linux")]
 mod linux;
@@ -21,30 +22,31 @@ pub use self::unix::*;
 #[cfg(windows)]
 pub use self::windows::*;
 
-/// Whether nodes on this system may form a cluster. Crashes and power cuts were tested only on Linux.
+/// Whether nodes on this OS may form a cluster. Crashes and power failures were tested only on Linux.
 pub const IS_FOR_PRODUCTION: bool = cfg!(target_os = "linux");
 
-/// Whether the usual file system takes names that differ only in case for the same name.
+/// Whether the default file system is case-insensitive.
 pub const IGNORES_CASE: bool = cfg!(any(windows, target_os = "macos"));
 
-/// What a service manager is told about the server.
+/// Server state reported to a service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServiceState {
-    /// It answers requests.
+    /// The server is serving requests.
     Ready,
-    /// It still runs.
+    /// The server is still running.
     Alive,
-    /// It has begun to stop.
+    /// The server has begun to shut down.
     Stopping,
 }
 
-/// Whether this system can give a file or folder this name. The name is a single part of a path.
+/// Whether this is a valid file or directory name on this OS. The name is a single path component.
 pub fn can_name_file(name: &str) -> bool {
     !name.contains(['/', '\0']) && (cfg!(not(windows)) || suits_windows(name))
 }
 
-/// The rules of Microsoft's page "Naming Files, Paths, and Namespaces". With `:`, a name would mean a drive or a hidden stream
-/// of another file. `CON` and `nul.txt` are devices. Dots and spaces at the end are dropped.
+/// Implements the rules of Microsoft's page "Naming Files, Paths, and Namespaces". A name with `:` would refer to a
+/// drive or an alternate data stream of another file. `CON` and `nul.txt` are devices. Trailing dots and spaces are
+/// dropped.
 fn suits_windows(name: &str) -> bool {
     let is_reserved = |character| character < ' ' || r#"<>:"\|?*"#.contains(character);
     let stem = name.split('.').next().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Settings. A flag takes precedence over the environment, this over the env file, and this over the default. All
-//! values are checked before the server starts, and all errors are reported together.
+//! Server settings. The order of precedence is: flag, environment, env file, default. All values are validated before
+//! the server starts, and all errors are reported together.
 //!
 //! The sources are plain maps, so tests can use them without a process. Only [`environment`] and [`read_file`] use the real
 //! ones.
@@ -39,16 +39,16 @@ pub use self::value::{Secret, boolean, host_port, interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
-/// Shorter tokens for backups are never accepted, as in r-nacos.
+/// Minimum length of a backup token. Shorter ones are never accepted, as in r-nacos.
 pub const BACKUP_TOKEN_BYTES_MIN: usize = 32;
 
-/// Upper limit for the configurable maximum size of a content (nacos-protocol.md, "Limits": `maxContent`).
+/// Upper bound of the configurable maximum config content size (nacos-protocol.md, "Limits": `maxContent`).
 pub const CONTENT_BYTES_MAX: u64 = 10_485_760;
 /// Maximum size of a settings file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// Difference between the gRPC port and the HTTP port. SDKs rely on it.
+/// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 pub const GRPC_PORT_OFFSET: u16 = 1_000;
-/// Default of the data folder.
+/// Default data directory.
 const DEFAULT_FOLDER: &str = "nacos_db";
 
 /// All settings of a server.
@@ -56,21 +56,21 @@ const DEFAULT_FOLDER: &str = "nacos_db";
 pub struct Settings {
     /// Ports and sockets.
     pub network: Network,
-    /// The data folder.
+    /// The data directory.
     pub storage: Storage,
     /// Cluster and peers.
     pub cluster: Cluster,
-    /// Configs.
+    /// Config store settings.
     pub config: Config,
-    /// Services.
+    /// Service registry settings.
     pub naming: Naming,
     /// The DNS port; `None` if there is none.
     pub dns: Option<Dns>,
-    /// Logins and permissions.
+    /// Authentication and authorization.
     pub access: Access,
-    /// Logs, deadlines, metrics.
+    /// Logging, timeouts and metrics.
     pub operation: Operation,
-    /// What an operator should change, because it comes from Nacos or an earlier version. In sentences.
+    /// Messages about settings carried over from Nacos or an earlier version that the operator should change.
     pub carried: Vec<String>,
 }
 
@@ -85,21 +85,21 @@ pub struct Network {
     pub grpc_port: u16,
     /// Address of the separate port for the console; `None` if there is none.
     pub console: Option<SocketAddr>,
-    /// Whether the port of the console was set explicitly.
+    /// Whether the console port was set explicitly.
     pub console_is_wanted: bool,
     /// Number of runtime threads.
     pub workers: usize,
     /// Maximum number of HTTP connections.
     pub connections_max: usize,
-    /// Maximum number of gRPC connections of clients. The default falls while configs take memory.
+    /// Maximum number of gRPC client connections. The default decreases as configs use more memory.
     pub grpc_connections_max: usize,
     /// Whether large gRPC messages are compressed for clients that offer it.
     pub compress: bool,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
-    /// Origins of other sites whose pages may write without a login.
+    /// Cross-site origins whose pages may write without a login.
     pub allowed_origins: Vec<String>,
-    /// Domain names under which the HTTP server answers; empty for all.
+    /// Host names that the HTTP server accepts; empty for all.
     pub allowed_hosts: Vec<String>,
     /// Whether names may only contain the characters allowed by Nacos.
     pub param_check: bool,
@@ -111,7 +111,7 @@ pub struct Network {
     pub http_tls: Option<(PathBuf, PathBuf)>,
     /// Whether HTTP clients on other machines must use TLS. Only true if there is a certificate.
     pub http_tls_required: bool,
-    /// PEM file with the authorities that sign client certificates; `None` if clients need no certificate.
+    /// PEM file with the CA certificates for verifying client certificates; `None` if clients need no certificate.
     pub tls_client_authorities: Option<PathBuf>,
 }
 
@@ -127,12 +127,12 @@ impl Network {
     }
 }
 
-/// The data folder.
+/// Storage settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Storage {
-    /// Folder with all data of this node.
+    /// Directory with all data of this node.
     pub dir: PathBuf,
-    /// Free space in bytes below which writes are refused. `None` for the default: 512 MiB, or a tenth of a volume
+    /// Free space in bytes below which writes are rejected. `None` for the default: 512 MiB, or a tenth of a volume
     /// smaller than 5 GiB.
     pub disk_reserve_bytes: Option<u64>,
     /// Interval at which expired history and audit rows are removed.
@@ -149,32 +149,32 @@ pub const AUDIT_DAYS_DEFAULT: u32 = 90;
 /// Automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backups {
-    /// The folder for the backups.
+    /// The backup directory.
     pub dir: PathBuf,
     /// Interval between two backups.
     pub every: Duration,
-    /// Number of backups kept.
+    /// Number of backups to retain.
     pub keep: usize,
 }
 
 /// Cluster and peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// Name that people give the cluster.
+    /// Display name of the cluster.
     pub name: Option<String>,
-    /// Colour by which people recognize the cluster, `#rrggbb`.
+    /// Display colour of the cluster, `#rrggbb`.
     pub colour: Option<String>,
-    /// Id of this node, from 1.
+    /// ID of this node, starting at 1.
     pub node_id: u64,
     /// Address at which other nodes reach this one, `host:port`.
     pub node_address: String,
-    /// Address at which clients reach the HTTP port, `host:port`; `None` if the node serves no list of servers.
+    /// Address at which clients reach the HTTP port, `host:port`; `None` if the node does not serve a server list.
     pub client_address: Option<String>,
-    /// Whether to found a cluster if the data folder is empty.
+    /// Whether to bootstrap a cluster if the data directory is empty.
     pub auto_init: bool,
-    /// Member through which to join a cluster if the data folder is empty.
+    /// Member through which to join a cluster if the data directory is empty.
     pub join_address: Option<String>,
-    /// Addresses of all nodes that found the cluster together, including this one. If empty, `auto_init` and
+    /// Addresses of all nodes that bootstrap the cluster together, including this one. If empty, `auto_init` and
     /// `join_address` apply.
     pub members: Vec<String>,
     /// TLS settings for connections between nodes; `None` for no TLS.
@@ -183,7 +183,7 @@ pub struct Cluster {
     pub token: Option<Secret>,
     /// Highest feature level allowed by the operator; `None` for the level supported by all members.
     pub feature_level_max: Option<u32>,
-    /// Why this node must not found a cluster, and what to do.
+    /// Why this node must not bootstrap a cluster, and what to do.
     pub founding_refusal: Option<String>,
 }
 
@@ -193,7 +193,7 @@ pub enum Consistency {
     /// Reads from the applied state of this node, which may lag behind.
     #[default]
     Local,
-    /// Reads a state with everything that was acknowledged before the read began (ReadIndex).
+    /// Reads a state that includes every write acknowledged before the read began (ReadIndex).
     Linearizable,
 }
 
@@ -208,10 +208,10 @@ impl Consistency {
     }
 }
 
-/// Configs.
+/// Config store settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// Maximum size of a content in bytes.
+    /// Maximum size of a config's content in bytes.
     pub content_bytes_max: usize,
     /// Number of history rows kept per config.
     pub history_max: u32,
@@ -219,7 +219,7 @@ pub struct Config {
     pub default_consistency: Consistency,
 }
 
-/// Services.
+/// Service registry settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Naming {
     /// Kinds of health checks for persistent instances.
@@ -228,7 +228,8 @@ pub struct Naming {
     pub check_networks: Vec<Subnet>,
     /// Ports that health checks may access.
     pub check_ports: Vec<RangeInclusive<u16>>,
-    /// Networks of proxies. If one fails, the instances behind it are kept until their clients have returned.
+    /// Networks of proxies. If a proxy fails, the instances behind it are retained until their clients have
+    /// reconnected.
     pub keep_lost: Vec<Subnet>,
     /// Whether empty services with settings are kept.
     pub keep_empty_services: bool,
@@ -248,22 +249,22 @@ pub enum HealthChecks {
     All,
 }
 
-/// Logs, deadlines, metrics.
+/// Logging, timeouts and metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Time limit for a write or a linearizable read.
+    /// Timeout for a write or a linearizable read.
     pub write_timeout: Duration,
-    /// Time limit for stopping the server.
+    /// Timeout for graceful shutdown.
     pub shutdown_timeout: Duration,
-    /// Memory that the node may use, in bytes; 0 if it is not known.
+    /// Memory that the node may use, in bytes; 0 if unknown.
     pub memory_bytes: usize,
     /// Whether `/metrics` is available.
     pub metrics: bool,
-    /// Networks that webhooks may reach although they belong to this machine or its link.
+    /// Networks that webhooks may reach although they are local or link-local.
     pub webhook_networks: Vec<Subnet>,
-    /// URL of the proxy through which webhooks are sent and the identity provider is asked.
+    /// URL of the proxy for webhooks and for requests to the identity provider.
     pub http_proxy: Option<Secret>,
-    /// Hosts that are reached without it.
+    /// Hosts that bypass the proxy.
     pub no_proxy: Option<DirectHosts>,
     /// Log filter in the syntax of `tracing`.
     pub log_filter: String,
@@ -312,30 +313,30 @@ impl fmt::Display for LogFormat {
 /// Format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Readable text.
+    /// Human-readable text.
     #[default]
     Text,
     /// One JSON object per line.
     Json,
 }
 
-/// The settings of a node, and what its operator should know about them.
+/// The settings of a node, with the warnings for its operator.
 #[derive(Clone, Debug)]
 pub struct Loaded {
     /// The settings.
     pub settings: Settings,
-    /// Warnings about unknown names and settings without effect. They are logged after logging has started. Those in
-    /// [`Settings::carried`] are not among them: the running server repeats them.
+    /// Warnings about unknown names and settings without effect. They are logged after logging has started. They
+    /// exclude those in [`Settings::carried`], which the running server repeats.
     pub warnings: Vec<String>,
     /// Output of `--print-settings`.
     pub printed: String,
 }
 
-/// Reads the settings from flags (by the name of their setting), the environment and a file. Without a named file, `.env`
+/// Reads the settings from flags (keyed by setting name), the environment and a file. If no file is specified, `.env`
 /// is read if it exists.
 ///
 /// # Errors
-/// All errors found, together.
+/// Returns all errors that were found.
 pub fn read(
     flags: BTreeMap<String, String>,
     environment: BTreeMap<String, String>,
@@ -373,7 +374,7 @@ pub fn environment() -> BTreeMap<String, String> {
 /// Reads a settings file.
 ///
 /// # Errors
-/// It cannot be read, or is larger than 1 MiB.
+/// The file cannot be read, or is larger than 1 MiB.
 pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path)?;
@@ -389,7 +390,7 @@ impl Settings {
     /// process.
     ///
     /// # Errors
-    /// As [`read`].
+    /// Same as [`read`].
     pub fn with(overrides: &[(&str, &str)]) -> Result<Settings, Mistakes> {
         let given = overrides
             .iter()
@@ -400,7 +401,8 @@ impl Settings {
         sources.finish().map(|()| settings)
     }
 
-    /// A warning if anyone who can reach the server has access to its data and this was not chosen explicitly.
+    /// Returns a warning if any client that can reach the server has access to its data, and this was not configured
+    /// explicitly.
     fn exposure(&self) -> Option<String> {
         let host = self.network.host;
         (host.is_unspecified() && matches!(self.access.applications, None | Some(Guarded::FromFirstAdministrator))).then(|| {

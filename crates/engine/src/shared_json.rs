@@ -1,14 +1,15 @@
-//! JSON that many clients get: a list of instances, or the content of a config. A large one is encoded once and compressed
-//! once, and all messages refer to the same bytes.
+//! JSON that is sent to many clients: an instance list, or the content of a config. A large value is encoded once and
+//! compressed once, and all messages refer to the same bytes.
 //!
-//! Each message has a few bytes of its own, such as the request id before the list and the timestamp after it. A
+//! Each message has a few bytes of its own, such as the request ID before the list and the timestamp after it. A
 //! compressed message is still one gzip member (RFC 1952), because deflate (RFC 1951) is a sequence of blocks:
 //!
 //! ```text
 //!  header | stored blocks: own bytes | compressed blocks: shared | stored blocks: own bytes | CRC-32, length
 //! ```
 //!
-//! The shared blocks refer to nothing before them, and end at a byte. The checksums of the three parts are combined.
+//! The shared blocks have no back-references to earlier data, and end on a byte boundary. The checksums of the three
+//! parts are combined.
 
 mod texts;
 
@@ -23,19 +24,19 @@ use tokio::sync::{OnceCell, Semaphore};
 
 pub use texts::LargeTexts;
 
-/// From this size on, JSON is shared and may be compressed.
+/// Minimum size at which JSON is shared and may be compressed.
 pub const LARGE_BYTES: usize = 32 << 10;
-/// Work on less than this takes about a millisecond, and is done on the caller's thread.
+/// Inputs below this size take about a millisecond, and are processed on the caller's thread.
 const QUICK_BYTES: usize = 128 << 10;
-/// Higher levels take several times as long, and make lists of instances hardly smaller.
+/// Compression level. Higher levels take several times as long, and barely shrink instance lists.
 const LEVEL: u32 = 2;
-/// A gzip member with deflate, without a name or time.
+/// Header of a gzip member with deflate, without a name or time.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 
-/// Limits the threads of this process that encode or compress. Further work waits for its turn.
+/// Limits the threads of this process that encode or compress. Additional work waits for a permit.
 static TURNS: Semaphore = Semaphore::const_new(2);
 
-/// A JSON value: a large beginning that is shared, if there is one, and the rest. Clones copy no text.
+/// A JSON value: an optional large shared prefix, and the rest. Cloning copies no data.
 #[derive(Clone, Debug)]
 pub struct SharedJson {
     large: Option<Arc<Large>>,
@@ -45,7 +46,7 @@ pub struct SharedJson {
 #[derive(Debug)]
 struct Large {
     plain: Bytes,
-    /// Set when the first client needs it; to `None` if compression saves too little.
+    /// Set when the first client needs it; `None` if compression saves too little.
     compressed: OnceCell<Option<Compressed>>,
 }
 
@@ -53,7 +54,7 @@ struct Large {
 struct Compressed {
     /// Deflate blocks, none of which is marked as the last.
     blocks: Bytes,
-    /// Checksum and length of the plain bytes.
+    /// Checksum and length of the uncompressed bytes.
     crc: Crc,
 }
 
@@ -65,7 +66,7 @@ impl From<Bytes> for SharedJson {
 }
 
 impl SharedJson {
-    /// JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
+    /// Creates JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
     pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
         let large = (shared_bytes >= LARGE_BYTES).then(|| {
             Arc::new(Large {
@@ -76,7 +77,7 @@ impl SharedJson {
         SharedJson { large, rest: json }
     }
 
-    /// The same shared beginning with another rest.
+    /// Returns the same shared prefix with a different rest.
     #[must_use]
     pub fn with_rest(&self, rest: Bytes) -> SharedJson {
         SharedJson {
@@ -85,22 +86,22 @@ impl SharedJson {
         }
     }
 
-    /// The shared beginning; `None` for a small value.
+    /// The shared prefix; `None` for a small value.
     pub fn large(&self) -> Option<&Bytes> {
         self.large.as_ref().map(|large| &large.plain)
     }
 
-    /// Everything after the shared beginning.
+    /// Everything after the shared prefix.
     pub fn rest(&self) -> &Bytes {
         &self.rest
     }
 
-    /// Size without compression.
+    /// Uncompressed size.
     pub fn size_bytes(&self) -> usize {
         self.large().map_or(0, Bytes::len) + self.rest.len()
     }
 
-    /// The value in one piece. This copies a large one that has a rest.
+    /// Returns the value as contiguous bytes. This copies a large value that has a rest.
     pub fn into_bytes(self) -> Bytes {
         match self.large() {
             Some(large) if self.rest.is_empty() => large.clone(),
@@ -116,7 +117,7 @@ impl SharedJson {
             .is_some_and(|large| !large.compressed.initialized())
     }
 
-    /// Compresses the shared beginning, unless somebody else has done so or is doing it.
+    /// Compresses the shared prefix, unless another task has done so or is doing it.
     ///
     /// # Cancel safety
     /// If the future is dropped, the next caller does the work.
@@ -129,8 +130,8 @@ impl SharedJson {
         large.compressed.get_or_init(compress).await;
     }
 
-    /// Compresses a gRPC frame that consists of `head`, the shared beginning and `tail`. The second piece of the result
-    /// is shared. `None` if the beginning is not compressed.
+    /// Compresses a gRPC frame that consists of `head`, the shared prefix and `tail`. The second part of the result is
+    /// shared. `None` if the prefix is not compressed.
     pub fn gzip_frame(&self, head: &[u8], tail: &[u8]) -> Option<[Bytes; 3]> {
         let shared = self.large.as_ref()?.compressed.get()?.as_ref()?;
         let head = head.get(PREFIX_BYTES..)?;
@@ -149,7 +150,7 @@ impl SharedJson {
         let mut member = GZIP_HEADER.to_vec();
         store(&mut member, head);
         let length = u32::try_from(member.len() + shared.blocks.len() + end.len()).ok()?;
-        // In the prefix of gRPC, 1 says that the message is compressed.
+        // In the gRPC message prefix, 1 means that the message is compressed.
         let beginning = [&[1][..], &length.to_be_bytes(), &member].concat();
         Some([beginning.into(), shared.blocks.clone(), end.into()])
     }
@@ -165,10 +166,10 @@ impl SharedJson {
     }
 }
 
-/// `None` if this saves less than a quarter, which is not worth the work of the clients.
+/// Returns `None` if compression saves less than a quarter, which is not worth the clients' CPU time.
 fn compressed(plain: &[u8]) -> Option<Compressed> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::new(LEVEL));
-    // Flushing ends the blocks at a byte. Writing into a `Vec` cannot fail.
+    // Flushing ends the blocks on a byte boundary. Writing into a `Vec` cannot fail.
     encoder.write_all(plain).and_then(|()| encoder.flush()).ok()?;
     let blocks = encoder.get_ref();
     (blocks.len() <= plain.len() / 4 * 3).then(|| {
@@ -192,8 +193,8 @@ fn store(out: &mut Vec<u8>, bytes: &[u8]) {
     }
 }
 
-/// Does work on this number of bytes without delaying other tasks. `None` also if the process is stopping; callers then do
-/// without the result.
+/// Runs CPU-bound work on this many bytes without delaying other tasks. Also returns `None` if the process is stopping;
+/// callers then continue without the result.
 async fn in_turn<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> Option<T> + Send + 'static,
@@ -203,7 +204,7 @@ async fn in_turn<T: Send + 'static>(
     }
     let turn = TURNS.acquire().await.ok()?;
     let done = tokio::task::spawn_blocking(move || {
-        // The turn ends with the work, even if the caller has gone.
+        // The permit is held until the work ends, even if the caller was cancelled.
         let _turn = turn;
         work()
     });
@@ -226,7 +227,8 @@ mod tests {
         SharedJson::new(format!("[{hosts}7]").into(), hosts.len() + 1)
     }
 
-    /// The message in a compressed frame. The decoder checks the checksum and the length, and reads one member only.
+    /// Decompresses the message in a frame. The decoder verifies the checksum and the length, and reads only one
+    /// member.
     fn unpacked(pieces: &[Bytes]) -> Vec<u8> {
         let frame = pieces.concat();
         let (prefix, member) = frame.split_at(PREFIX_BYTES);
@@ -246,7 +248,7 @@ mod tests {
             assert!(!json.awaits_compression());
             let plain = json.large().expect("a large list");
             let mut blocks = Vec::new();
-            // A client chooses the length of its request id.
+            // A client chooses the length of its request ID.
             for own in [0, 1, 65_535, 65_536, 200_000] {
                 let (head, tail) = (vec![b'h'; own], vec![b't'; own]);
                 let pieces = json

@@ -1,7 +1,7 @@
-//! Orderly shutdown: a signal that stops all tasks, and a list of tasks to wait for.
+//! Graceful shutdown: a signal that stops all tasks, and a list of tasks to wait for.
 //!
-//! Every task of the server is started with [`Shutdown::spawn`] and obeys the signal. So no task is left when the
-//! process ends, or when a test has started ten servers in one process.
+//! Every task of the server is started with [`Shutdown::spawn`] and observes the signal. No task is therefore leaked
+//! when the process exits, or when a test has started ten servers in one process.
 
 use std::future::Future;
 use std::time::Duration;
@@ -18,12 +18,12 @@ pub struct Shutdown {
 }
 
 impl Shutdown {
-    /// Creates a signal that was not given yet.
+    /// Creates a signal that has not been triggered yet.
     pub fn new() -> Shutdown {
         Shutdown::default()
     }
 
-    /// Starts a task for which [`Shutdown::drained`] waits.
+    /// Spawns a task that [`Shutdown::drained`] waits for.
     pub fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
@@ -32,8 +32,8 @@ impl Shutdown {
         tokio::spawn(self.tasks.track_future(task))
     }
 
-    /// Starts a task that is dropped at its current `await` when the signal is given. For loops that can be interrupted
-    /// at any `await`.
+    /// Spawns a task that is dropped at its current `await` when the signal is triggered. For loops that can be
+    /// interrupted at any `await`.
     pub fn spawn_while_running(&self, task: impl Future<Output = ()> + Send + 'static) {
         let token = self.token.clone();
         drop(self.spawn(async move {
@@ -41,18 +41,18 @@ impl Shutdown {
         }));
     }
 
-    /// Gives the stop signal. Repeated calls have no effect.
+    /// Triggers the stop signal. Repeated calls have no effect.
     pub fn begin(&self) {
         self.token.cancel();
         self.tasks.close();
     }
 
-    /// Returns whether the signal was given.
+    /// Returns whether the signal was triggered.
     pub fn has_begun(&self) -> bool {
         self.token.is_cancelled()
     }
 
-    /// Completes when the signal is given.
+    /// Completes when the signal is triggered.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -60,8 +60,8 @@ impl Shutdown {
         self.token.clone().cancelled_owned()
     }
 
-    /// A stop signal for a part of the server. It is given together with this one, or separately. It has its own list
-    /// of tasks.
+    /// Creates a child signal for a part of the server. It is triggered together with this one, or separately, and has
+    /// its own list of tasks.
     pub fn part(&self) -> Shutdown {
         Shutdown {
             token: self.token.child_token(),

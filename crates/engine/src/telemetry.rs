@@ -1,8 +1,8 @@
 //! Logging: filter, format, and a writer that never blocks the server.
 //!
-//! The destination of the log can block for ever, for example a pipe that nobody reads, or a terminal with scroll lock.
-//! So a separate thread writes the log, and gets the lines through a bounded queue. When the queue is full, lines are
-//! dropped and counted, and the count is included in the next line that can be written.
+//! The log destination can block forever, for example a pipe that no process reads, or a terminal with scroll lock. A
+//! separate thread therefore writes the log, and receives the lines through a bounded queue. When the queue is full,
+//! lines are dropped and counted, and the count is included in the next line that can be written.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -17,17 +17,17 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use crate::settings::LogFormat;
 
-/// Maximum number of lines in the queue. Further lines are dropped and counted.
+/// Maximum number of lines in the queue. Additional lines are dropped and counted.
 const QUEUE_LINES_MAX: usize = 8_192;
 /// Maximum number of modules whose level is changed while the server runs.
 const LEVELS_MAX: usize = 256;
-/// Time for which [`Guard`] waits for the remaining lines at the end of the process.
+/// How long [`Guard`] waits for the remaining lines at process exit.
 const FLUSH_WAIT: Duration = Duration::from_millis(500);
 
 /// Starts logging to standard error. Lines that cannot be written are dropped.
 ///
 /// # Errors
-/// `filter` is not a valid filter of `tracing` (such as `info` or `info,rnacos=debug`), or logging was already started.
+/// `filter` is not a valid `tracing` filter (such as `info` or `info,rnacos=debug`), or logging was already started.
 pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     let text = filter;
     let filter = EnvFilter::try_new(with_defaults(filter))
@@ -63,7 +63,8 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     Ok(guard)
 }
 
-/// Of libraries that use the crate `log`, only errors are logged. Nothing else tells why a thread of fjall has failed.
+/// Logs only errors from libraries that use the `log` crate. These errors are the only report of why a fjall thread has
+/// failed.
 fn limit_libraries() {
     log::set_max_level(log::LevelFilter::Error);
 }
@@ -82,7 +83,7 @@ struct Levels {
 /// Global for the process, like the subscriber; `None` before [`start`].
 static LEVELS: Mutex<Option<Levels>> = Mutex::new(None);
 
-/// The modules that correspond to the loggers of Nacos, by the prefix of a logger's name.
+/// Maps prefixes of Nacos logger names to the corresponding modules.
 const LOGGERS: &[(&str, &[&str])] = &[
     ("naming", &["rnacos::discovery", "rnacos::service"]),
     ("config", &["rnacos::service"]),
@@ -95,8 +96,7 @@ const LOGGERS: &[(&str, &[&str])] = &[
     ("rnacos", &["rnacos"]),
 ];
 
-/// Changes the level of a logger on this node until it restarts. `name` is a logger of Nacos or a module of this
-/// server.
+/// Changes the level of a logger on this node until it restarts. `name` is a Nacos logger or a module of this server.
 ///
 /// # Errors
 /// The logger or the level does not exist.
@@ -126,7 +126,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     };
     let mut levels = LEVELS.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(levels) = &mut *levels else {
-        // This server runs within another program, which controls the logs.
+        // This server is embedded in another program, which controls logging.
         return Ok(());
     };
     let mut changed = levels.set.clone();
@@ -156,8 +156,8 @@ fn with_defaults(filter: &str) -> String {
     format!("h2=error,{filter}{below}")
 }
 
-/// The directive that a directive of a filter means for the modules of this crate. In filters and log lines they belong
-/// to `rnacos`, like all other modules of the server.
+/// Translates a filter directive to the modules of this crate. In filters and log lines they appear under `rnacos`,
+/// like all other modules of the server.
 fn in_this_crate(directive: &str) -> Option<String> {
     let inner = directive.trim().strip_prefix("rnacos")?;
     if let Some(inner) = inner.strip_prefix("::grpc") {
@@ -207,11 +207,11 @@ pub struct Writer {
     lines: SyncSender<Vec<u8>>,
 }
 
-/// The writer for one event. `tracing` writes a whole line at once.
+/// The writer for one event. `tracing` writes each line in a single call.
 #[derive(Debug)]
 pub struct Line {
     lines: SyncSender<Vec<u8>>,
-    /// For a module of this crate: its name, and the one that the line shows.
+    /// For a module of this crate: its real name, and the one that the line shows.
     renamed: Option<(String, String)>,
 }
 
@@ -253,8 +253,9 @@ impl Write for Line {
     }
 }
 
-/// Escapes the control characters and line separators of an event, except for its final line break. Any field may contain a
-/// client's text, which could otherwise forge a line. The escapes are also valid in the strings of the JSON format.
+/// Escapes the control characters and line separators of an event, except for its final line break. Any field may
+/// contain client input, which could otherwise forge a log line. The escapes are also valid in the strings of the JSON
+/// format.
 fn single_line(event: &str) -> Vec<u8> {
     let body = event.strip_suffix('\n').unwrap_or(event);
     let mut line = String::with_capacity(event.len());
@@ -297,7 +298,8 @@ impl Drop for Guard {
     }
 }
 
-/// Runs on the thread that writes to `sink`. Ends when told to, after the queue is empty, or when all writers are gone.
+/// Runs on the thread that writes to `sink`. Exits when `done` is set and the queue is empty, or when all writers are
+/// dropped.
 fn drain(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
     let mut reported = DROPPED.load(Ordering::Relaxed);
     loop {

@@ -1,9 +1,9 @@
-//! Output of commands. Readers may stop reading at any time, as `head` does. That is not a failure, and ends no command
-//! before it has done its work.
+//! Output of CLI commands. The reader may close the pipe at any time, as `head` does. That is not a failure, and does
+//! not abort a command before it has finished its work.
 
 use std::io::{self, ErrorKind, Write};
 
-/// Prints a text to standard output. Returns whether somebody still reads it.
+/// Prints to standard output. Returns whether the output is still being read.
 ///
 /// # Errors
 /// The output cannot be written, for example because the disk is full.
@@ -16,7 +16,7 @@ pub fn print(text: impl AsRef<[u8]>) -> io::Result<bool> {
     }
 }
 
-/// Prints a line to standard error. There is nobody to whom a failure could be told.
+/// Prints a line to standard error. Write errors are ignored, since there is nowhere to report them.
 pub fn complain(line: impl std::fmt::Display) {
     drop(writeln!(io::stderr().lock(), "{line}"));
 }

@@ -1,13 +1,13 @@
-//! TLS for the ports: certificate, key, and the authorities of clients.
+//! TLS for the ports: certificate, key, and client CA certificates.
 //!
-//! TLS and plain connections use the same port. The first byte of a connection tells which it is. SDKs use TLS according
-//! to their `tls.enable`, unless the server requires it. In that case, requests without TLS are refused and the
+//! TLS and plaintext connections use the same port, and are distinguished by their first byte. SDKs use TLS according
+//! to their `tls.enable`, unless the server requires it. In that case, plaintext requests are rejected and the
 //! connection is closed.
 //!
-//! Nodes prove the cluster token and use TLS according to their settings ([`peer`]). Rules for the certificates of
-//! clients do not apply to them.
+//! Nodes authenticate with the cluster token and use TLS according to their settings ([`peer`]). Client certificate
+//! rules do not apply to them.
 //!
-//! All files are read by [`Reread`], which keeps the previous value while new files are unusable.
+//! All files are read by [`Reread`], which keeps the previous value while new files are invalid.
 
 mod kept;
 mod pair;
@@ -53,13 +53,13 @@ pub struct Files {
     pub certificates: PathBuf,
     /// PEM file with the key: PKCS#8, PKCS#1 or SEC1.
     pub key: PathBuf,
-    /// PEM file with authorities. Each client must have a certificate signed by one of them; `None` if clients need no
-    /// certificate.
+    /// PEM file with CA certificates. Each client must have a certificate signed by one of them; `None` if clients need
+    /// no certificate.
     pub client_authorities: Option<PathBuf>,
 }
 
 impl Protocol {
-    /// The port on which it is spoken.
+    /// Name of the port that uses this protocol.
     pub fn name(self) -> &'static str {
         match self {
             Protocol::Http2 => "grpc",
@@ -68,27 +68,27 @@ impl Protocol {
     }
 }
 
-/// Name of the copy of the clients' authorities.
+/// File name of the saved copy of the client CA certificates.
 const CLIENTS: &str = "clients";
 
 fn copy(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("certificate-{name}"))
 }
 
-/// TLS of one port.
+/// TLS configuration of one port.
 #[derive(Debug)]
 pub struct Tls {
     files: Files,
     protocol: Protocol,
     pair: Arc<Reread<Pair>>,
     clients: Option<Arc<Reread<Authorities>>>,
-    /// Made from the present certificates. Made again when these have changed.
+    /// Built from the current certificates, and rebuilt when they change.
     configs: ArcSwap<Configs>,
     /// Whether clients must use TLS.
     required: bool,
 }
 
-/// Settings of the TLS library, and the values from which they were made.
+/// The rustls configurations, and the values from which they were built.
 #[derive(Debug)]
 struct Configs {
     pair: Arc<Pair>,
@@ -104,11 +104,11 @@ struct Configs {
 pub struct InUse {
     /// `grpc` or `http`.
     pub port: &'static str,
-    /// Whether it is an authority that signs certificates of clients.
+    /// Whether this is a CA certificate for verifying clients.
     pub is_authority: bool,
     /// The file from which it was read.
     pub file: PathBuf,
-    /// Position of the certificate in the file, from 1.
+    /// Position of the certificate in the file, starting at 1.
     pub place: usize,
     /// The certificate.
     pub certificate: Certificate,
@@ -119,12 +119,12 @@ pub struct InUse {
 pub struct Accepted {
     /// The connection.
     pub stream: TlsStream<TcpStream>,
-    /// Whether clients may use it. Otherwise only nodes may, because it has no certificate for clients.
+    /// Whether clients may use the connection. Otherwise only nodes may, because it has no valid client certificate.
     pub is_for_clients: bool,
 }
 
 impl Tls {
-    /// Reads the files. Blocks on the disk.
+    /// Reads the files. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`], which says what to do.
@@ -132,10 +132,10 @@ impl Tls {
         Tls::load_or_kept(files, protocol, None)
     }
 
-    /// Like [`Tls::load`]. Instead of unusable files, the copies are used that [`Tls::keep`] has made in `folder`.
+    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::keep`] has saved in `folder`.
     ///
     /// # Errors
-    /// As [`Tls::load`], and there is no copy of these files.
+    /// Same as [`Tls::load`], if there is no copy of these files.
     pub fn load_or_kept(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
             let contents = kept::load(&copy(folder?, name), files)?;
@@ -161,10 +161,10 @@ impl Tls {
         Tls::of(files, protocol, Arc::new(pair), clients.transpose()?)
     }
 
-    /// TLS for another port with the same files.
+    /// Creates the TLS configuration for another port with the same files.
     ///
     /// # Errors
-    /// The TLS library refuses the settings.
+    /// The TLS library rejects the configuration.
     pub fn also_for(&self, protocol: Protocol) -> Result<Tls, TlsError> {
         Tls::of(
             self.files.clone(),
@@ -207,7 +207,7 @@ impl Tls {
         self.protocol.name()
     }
 
-    /// All certificates in use: the chain, then the authorities of clients.
+    /// All certificates in use: the chain, then the client CA certificates.
     pub fn in_use(&self) -> Vec<InUse> {
         let of = |is_authority, file: &Path, certificates: &[Certificate]| -> Vec<InUse> {
             let places = (1..).zip(certificates);
@@ -228,7 +228,7 @@ impl Tls {
         in_use
     }
 
-    /// Files whose present contents are unusable, and the reason. Earlier contents are in use instead.
+    /// Files whose current content is invalid, with the reason. Their earlier content is in use instead.
     pub fn failures(&self) -> Vec<(String, String)> {
         let pair = (self.pair.files(), self.pair.failure());
         let clients = self
@@ -243,27 +243,27 @@ impl Tls {
         failed.collect()
     }
 
-    /// Certificate and key. Other places that use them take them from here.
+    /// The certificate and key. All other users of them must get them from here.
     pub fn pair(&self) -> &Arc<Reread<Pair>> {
         &self.pair
     }
 
-    /// The authorities that sign certificates of clients; `None` if clients need no certificate.
+    /// The CA certificates for verifying clients; `None` if clients need no certificate.
     pub fn clients(&self) -> Option<&Arc<Reread<Authorities>>> {
         self.clients.as_ref()
     }
 
-    /// Reads the files again. Open connections keep the previous certificate. Blocks on the disk.
+    /// Reloads the files. Open connections keep the previous certificate. Blocks on disk I/O.
     ///
     /// # Errors
-    /// What was unusable. The previous certificate, or the previous authorities, remain in use.
+    /// Describes the invalid files. The previous certificate, or the previous CA certificates, remain in use.
     pub fn reload(&self) -> Result<(), String> {
         let pair = self.pair.reload();
         let clients = self.clients.as_ref().map_or(Ok(()), |clients| clients.reload());
         pair.and(clients)
     }
 
-    /// Stores copies of what is in use in `folder`, for [`Tls::load_or_kept`]. Blocks on the disk.
+    /// Saves copies of the files in use in `folder`, for [`Tls::load_or_kept`]. Blocks on disk I/O.
     pub fn keep(&self, folder: &Path) {
         kept::store(&copy(folder, self.protocol.name()), &self.pair.get().contents);
         if let Some(clients) = &self.clients {
@@ -274,7 +274,7 @@ impl Tls {
         }
     }
 
-    /// Deletes the copies that [`Tls::keep`] has made for a port. Blocks on the disk.
+    /// Deletes the copies that [`Tls::keep`] has saved for a port. Blocks on disk I/O.
     pub fn forget(folder: &Path, protocol: Protocol) {
         kept::forget(&copy(folder, protocol.name()));
     }
@@ -282,7 +282,7 @@ impl Tls {
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
     ///
     /// # Errors
-    /// The handshake fails, also because the client has no certificate although it needs one.
+    /// The handshake fails, for example because a required client certificate is missing.
     pub async fn accept(&self, stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
         let acceptor = tokio_rustls::TlsAcceptor::from(self.configs().strict.clone());
         acceptor.accept(stream).await
@@ -302,8 +302,8 @@ impl Tls {
             });
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        // Clients can use this name too, for example that of a service in Kubernetes. So their certificate is checked
-        // after the handshake.
+        // Clients can use this name too, for example as the name of a Kubernetes Service. Their certificate is
+        // therefore verified after the handshake.
         let may_be_node = start.client_hello().server_name() == Some(peer::NAME);
         if !may_be_node {
             let stream = start.into_stream(configs.strict.clone()).await?;
@@ -330,7 +330,7 @@ impl Tls {
         })
     }
 
-    /// The settings for the certificates that are in use now.
+    /// The rustls configurations for the current certificates.
     fn configs(&self) -> Arc<Configs> {
         let configs = self.configs.load_full();
         let pair = self.pair.get();

@@ -1,9 +1,9 @@
-//! Keeps the cluster alive while clients fill the queues of the workers.
+//! Keeps the cluster alive while clients saturate the worker queues.
 //!
-//! A heartbeat passes several tasks: the node loop, a lane, and the connection of the peer. Under a flood, each of them waits
-//! behind thousands of client tasks, and the followers begin an election. A runtime of their own would prevent that, but
-//! every write would then change threads several times. So they run on the workers like any task, and a spare thread
-//! polls them only when they have waited there for too long.
+//! A heartbeat passes through several tasks: the node loop, a lane, and the peer's connection. Under overload, each of
+//! them waits behind thousands of client tasks, and the followers start an election. A dedicated runtime would prevent
+//! that, but every write would then switch threads several times. These tasks therefore run on the workers like any
+//! other, and a spare thread polls them only when they have waited there for too long.
 
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,9 +15,10 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Interval at which the spare thread looks. It helps if a task is ready at two looks, and no worker has polled it in between.
+/// Interval at which the spare thread checks the tasks. It takes over if a task is ready at two consecutive checks, and
+/// no worker has polled it in between.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// It then polls all ready tasks so many times, with this pause.
+/// Number of rounds in which the spare thread then polls all ready tasks, and the pause between rounds.
 const HELP_ROUNDS: usize = 500;
 const HELP_EVERY: Duration = Duration::from_millis(2);
 
@@ -26,23 +27,23 @@ static TASKS: Mutex<Vec<Weak<Task>>> = Mutex::new(Vec::new());
 static SPARE_THREAD: Once = Once::new();
 
 struct Task {
-    /// `None` once it has ended.
+    /// `None` once the work has completed.
     work: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
     runtime: Handle,
-    /// Wakes the task of the runtime that awaits the work.
+    /// Wakes the runtime task that awaits the work.
     worker: Mutex<Waker>,
-    /// Whether it was woken since its last poll, and whether the spare thread has seen that.
+    /// Whether the task was woken since its last poll, and whether the spare thread has seen that.
     is_ready: AtomicBool,
     was_seen: AtomicBool,
 }
 
-/// Runs `work`, on the spare thread whenever the workers leave it waiting. If it panics there, it ends.
+/// Runs `work`, which the spare thread polls whenever the workers starve it. If it panics on that thread, it ends.
 ///
 /// # Cancel safety
 /// Dropping the future drops `work`.
 pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     let (work, runtime) = (Box::pin(work), Handle::current());
-    // A runtime with one thread may run in virtual time, and its owner expects no second thread.
+    // A single-threaded runtime may run in virtual time, and its owner does not expect a second thread.
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;
     }
@@ -69,7 +70,7 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     .await;
 }
 
-/// Ends the work when it is dropped. The work holds wakers of its own task, so nothing else would.
+/// Guard that drops the work. The work owns wakers of its own task, so nothing else would drop it.
 struct Owner(Arc<Task>);
 
 impl Drop for Owner {
@@ -83,7 +84,7 @@ impl Task {
         let mut work = lock(&self.work);
         self.was_seen.store(false, SeqCst);
         self.is_ready.store(false, SeqCst);
-        // Taken out meanwhile, so that it is not polled again after a panic.
+        // Taken out while it is polled, so that it is not polled again after a panic.
         let Some(mut polled) = work.take() else {
             return Poll::Ready(());
         };
@@ -105,7 +106,7 @@ impl Wake for Task {
     }
 }
 
-/// The spare thread. It ends with the process.
+/// Main loop of the spare thread. It runs until the process exits.
 fn stand_by() {
     loop {
         std::thread::sleep(LOOK_EVERY);

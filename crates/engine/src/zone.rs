@@ -1,10 +1,10 @@
-//! Answers messages of DNS for one zone, without sockets and without a clock: bytes go in, and bytes come out.
+//! Answers DNS queries for one zone, without sockets and without a clock: bytes in, bytes out.
 //!
-//! The caller says what a name means ([`Lookup`]). Only the zone's own name and the names of addresses are answered here
-//! alone. Nothing is ever asked of another server.
+//! The caller resolves names ([`Lookup`]). Only the zone apex and the names of addresses are answered by this module
+//! alone. No query is ever sent to another server.
 //!
-//! `hickory-proto` reads questions and writes headers. Records are written here (`reply`): its encoder allocates for each
-//! label, and cannot say beforehand how many records fit.
+//! `hickory-proto` parses queries and writes headers. Records are written here (`reply`): its encoder allocates for
+//! each label, and cannot determine in advance how many records fit.
 
 #![deny(clippy::unwrap_used, clippy::indexing_slicing)]
 
@@ -26,52 +26,52 @@ use crate::metrics::DnsOutcome as Outcome;
 use domain::model::dns::{self, AddressLabel};
 use domain::naming::{DnsEntry, Host, Placed, part_for};
 
-/// Maximum size of a question, in bytes. Real ones have less than half of it, also with padding.
+/// Maximum size of a query, in bytes. Real ones are less than half as large, even with padding.
 pub const QUESTION_BYTES_MAX: usize = 1_232;
-/// Size of an answer over UDP that every asker accepts (RFC 1035, 4.2.1), and the most that one may ask for with EDNS.
+/// UDP response size that every client accepts (RFC 1035, 4.2.1), and the maximum that a client may request with EDNS.
 const UDP_BYTES_MIN: u16 = 512;
 const UDP_BYTES_MAX: u16 = 4_096;
 
-/// The zone of the services.
+/// The DNS zone that contains the services.
 #[derive(Clone, Debug)]
 pub struct Zone {
-    /// Its name as in a message, in lower case.
+    /// The zone name in wire format, in lower case.
     name: Vec<u8>,
-    /// Time for which a record may be cached, seconds.
+    /// TTL of records, in seconds.
     ttl_s: u32,
-    /// What the NS record names.
+    /// The host in the NS record.
     server: Host,
 }
 
-/// How a question has arrived.
+/// The transport over which a query arrived.
 #[derive(Debug)]
 pub enum Transport<'a> {
-    /// The asker's address may be forged.
+    /// The client's address may be spoofed.
     Udp {
-        /// Limits the large answers to each address.
+        /// Rate-limits large responses to each address.
         budgets: &'a mut Budgets,
-        /// Monotonic time, ms.
+        /// Monotonic time, in milliseconds.
         now_ms: u64,
     },
-    /// The asker has proved its address.
+    /// The client's address is verified by the TCP handshake.
     Tcp,
 }
 
-/// What the caller knows about a name.
+/// Result of the caller's lookup of a name.
 #[derive(Clone, Debug)]
 pub enum Lookup {
-    /// What the name means.
+    /// The entry for the name.
     Found(DnsEntry),
-    /// This node cannot tell, because it lags or waits for clients.
+    /// This node cannot resolve the name, because it is lagging or waiting for clients.
     Unavailable,
-    /// This node cannot tell, because it starts or stops. It does not answer: after `SERVFAIL`, CoreDNS and nginx do not ask
-    /// another node.
+    /// This node cannot resolve the name, because it is starting or stopping. It sends no response: after `SERVFAIL`,
+    /// CoreDNS and nginx do not try another node.
     Absent,
     /// No namespace is served.
     Closed,
 }
 
-/// The memory in which answers are made. It is reused, so that a usual answer allocates nothing.
+/// Buffers in which responses are built. They are reused, so that a typical response allocates nothing.
 #[derive(Debug, Default)]
 pub struct Scratch {
     bytes: Vec<u8>,
@@ -81,7 +81,7 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// The last answer; empty if the message was dropped.
+    /// The last response; empty if the message was dropped.
     pub fn answer(&self) -> &[u8] {
         &self.bytes
     }
@@ -151,7 +151,7 @@ impl Zone {
     }
 }
 
-/// The code for a question that is not served, whatever its name.
+/// The response code for a query that is not served, regardless of its name.
 fn refusal(question: &Question) -> Option<ResponseCode> {
     let query = &question.query;
     if question.edns.is_some_and(|edns| edns.version > 0) {
@@ -165,7 +165,7 @@ fn refusal(question: &Question) -> Option<ResponseCode> {
     (is_transfer || !is_internet).then_some(ResponseCode::Refused)
 }
 
-/// A question for a name in the zone, while it is answered.
+/// State of a query for a name in the zone while its response is built.
 struct Answering<'a> {
     zone: &'a Zone,
     kind: RecordType,
@@ -193,7 +193,7 @@ impl Answering<'_> {
                 {
                     let ports = &service.targets().ports;
                     let is_whole = self.srv.write(self.zone, ports, self.asker, &mut self.reply);
-                    // Over TCP the mark would make resolvers discard the only answer that they can get.
+                    // Over TCP the truncation flag would make resolvers discard the only response that they can get.
                     if !is_whole && self.is_udp {
                         self.reply.mark_truncated();
                         return Outcome::Truncated;
@@ -204,7 +204,7 @@ impl Answering<'_> {
                     self.addresses(RecordType::AAAA, &service.targets().v6);
                 }
                 Lookup::Found(DnsEntry::Ports(_) | DnsEntry::Above) => {}
-                // The names of addresses are below it.
+                // This name exists, because the names of addresses are its subdomains.
                 _ if name == dns::ADDRESSES => {}
                 Lookup::Found(DnsEntry::Missing) => return self.reply.deny(ResponseCode::NXDomain),
                 Lookup::Unavailable => return self.reply.refuse(ResponseCode::ServFail),
@@ -221,7 +221,7 @@ impl Answering<'_> {
         }
     }
 
-    /// The records of the zone's own name.
+    /// Writes the records of the zone apex.
     fn own_records(&mut self) {
         match self.kind {
             RecordType::SOA | RecordType::ANY => self.reply.answer_soa(),
@@ -230,8 +230,8 @@ impl Answering<'_> {
         }
     }
 
-    /// Writes addresses if the question asks for their kind. A question for any kind gets the first that exists
-    /// (RFC 8482, 4.1).
+    /// Writes addresses if the query asks for their record type. An ANY query gets the first type that exists (RFC
+    /// 8482, 4.1).
     fn addresses<Address: Placed + Copy + Into<IpAddr>>(&mut self, kind: RecordType, all: &[Address]) {
         if self.kind != kind && (self.kind != RecordType::ANY || self.reply.has_answers()) {
             return;
@@ -242,7 +242,8 @@ impl Answering<'_> {
         if all.len() <= fitting {
             self.order.extend(0..all.len());
         } else if self.is_udp {
-            // Without the truncation mark: a program needs some address, and would otherwise connect for each lookup.
+            // No truncation flag: a client needs only one address, and would otherwise connect over TCP for each
+            // lookup.
             self.order.extend(index::sample(random, all.len(), fitting));
         } else {
             self.order.extend(part_for(self.asker, all).take(fitting));

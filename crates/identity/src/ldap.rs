@@ -1,13 +1,13 @@
 //! Logins through an LDAP directory, such as Active Directory or OpenLDAP.
 //!
-//! | part | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `query` | asks the directory: finds the entry, proves the password |
+//! | `query` | queries the directory: finds the entry and verifies the password |
 //! | `groups` | reads the groups of the entry |
 //! | `connection` | a connection to one server |
-//! | `cache` | answers that count for a while, so that an application with many processes asks once |
-//! | `single_flight` | lets equal queries wait for the first one, whose answer they then find in the cache |
-//! | `dn` | compares names of entries |
+//! | `cache` | caches results, so that an application with many processes causes one query |
+//! | `single_flight` | makes identical queries wait for the first one, whose result they then find in the cache |
+//! | `dn` | compares distinguished names |
 
 mod cache;
 mod connection;
@@ -30,45 +30,45 @@ use domain::access::CompanyLogin;
 use engine::clock;
 use engine::settings::Ldap;
 
-/// Time limit for a login, waiting included.
+/// Timeout of a login, including any waiting.
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// Time for which a directory that did not answer is not asked again. Otherwise each login would wait for it.
+/// Time for which an unresponsive directory is not queried again. Otherwise each login would wait for it.
 const BACKOFF: Duration = Duration::from_secs(10);
 
-/// Maximum number of names that wait for the end of their own [`BACKOFF`]. Further ones are asked about at each login.
+/// Maximum number of user names with their own [`BACKOFF`]. Additional names are queried at each login.
 const FAILED_USERS_MAX: usize = 1_000;
 
-/// Logins through the directory.
+/// Authenticates users against the LDAP directory.
 #[derive(Debug)]
 pub struct LdapLogins {
     directory: Arc<Directory>,
     cache: Mutex<Cache>,
     single_flight: SingleFlight,
-    /// When the directory has last failed to answer, and why. `None` while it answers.
+    /// When and why the directory last failed to respond. `None` while it responds.
     silence: Mutex<Option<(Instant, String)>>,
-    /// When it has failed for single names, in lower case.
+    /// Time of the last failure for individual users, by lower-case name.
     failed_users: Mutex<HashMap<String, Instant>>,
 }
 
-/// What is known of a name and a password.
+/// The result of checking a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// They belong to the account with this id, whose login was passed to the caller, now or earlier.
+    /// The credentials are valid for the account with this ID, whose login was passed to the caller, now or earlier.
     Proven(Box<str>),
-    /// They belong to no account.
+    /// The credentials are invalid.
     Refused,
-    /// The directory has just said that the account that had this name is gone or disabled.
+    /// The directory has just reported that the account that had this name is deleted or disabled.
     Gone,
-    /// The directory does not answer, and has never proven them.
+    /// The directory is unresponsive, and has never verified these credentials.
     Silent,
 }
 
 impl LdapLogins {
-    /// Logins through this directory. Reads the files that the settings name; blocks meanwhile.
+    /// Creates an authenticator for this directory. Blocks while it reads the files named in the settings.
     ///
     /// # Errors
-    /// A file or a filter cannot be used.
+    /// A file or a filter is invalid.
     pub fn new(settings: &Ldap) -> Result<LdapLogins, SetUpError> {
         Ok(LdapLogins {
             directory: Arc::new(Directory::new(settings)?),
@@ -79,14 +79,15 @@ impl LdapLogins {
         })
     }
 
-    /// Finds out whose name and password they are. If the directory proves them now, `enter` gets the login and stores
-    /// what has changed. What it refuses is not remembered. `id` is that of the account that had this name at an earlier login.
+    /// Verifies a user name and password. If the directory accepts them now, `enter` receives the login and stores any
+    /// changes. A login that `enter` rejects is not cached. `id` is the ID of the account that had this name at an
+    /// earlier login.
     ///
     /// # Errors
-    /// That of `enter`.
+    /// Any error from `enter`.
     ///
     /// # Cancel safety
-    /// The next one who asks the same begins again.
+    /// If cancelled, the next identical request starts again.
     pub async fn check<E>(
         &self,
         user: &str,
@@ -94,7 +95,7 @@ impl LdapLogins {
         id: Option<&str>,
         enter: impl AsyncFnOnce(CompanyLogin) -> Result<(), E>,
     ) -> Result<Verdict, E> {
-        // IMPORTANT: many directories take a login without a password as an anonymous one, and accept it for any name.
+        // IMPORTANT: many directories treat a bind without a password as anonymous, and accept it for any name.
         if password.is_empty() || !is_possible(user) {
             return Ok(Verdict::Refused);
         }
@@ -106,7 +107,7 @@ impl LdapLogins {
         let Ok(_turn) = timeout_at(deadline, waiter.turn()).await else {
             return Ok(self.without_answer(user, password));
         };
-        // Whoever had the turn before may have got the answer.
+        // The previous lock holder may have cached the result.
         if let Some(verdict) = self.cached_verdict(user, password) {
             return Ok(verdict);
         }
@@ -139,17 +140,17 @@ impl LdapLogins {
         }
     }
 
-    /// True if the answer is known without a query to the directory.
+    /// True if the result is known without querying the directory.
     pub fn knows(&self, user: &str, password: &str) -> bool {
         password.is_empty() || !is_possible(user) || self.cached_verdict(user, password).is_some()
     }
 
-    /// Forgets a pair. The caller does not know its account any more.
+    /// Evicts credentials from the cache, because the caller no longer knows their account.
     pub fn forget(&self, user: &str, password: &str) {
         self.cache().forget(user, password);
     }
 
-    /// Why the directory does not answer; `None` if it does, or was not asked yet.
+    /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.
     pub fn failure(&self) -> Option<String> {
         self.silence().as_ref().map(|(_, why)| why.clone())
     }
@@ -162,7 +163,7 @@ impl LdapLogins {
         }
     }
 
-    /// The answer while the directory gives none: what it said earlier.
+    /// The fallback while the directory is unresponsive: its earlier result.
     fn without_answer(&self, user: &str, password: &str) -> Verdict {
         match self.cache().get(user, password, clock::now()) {
             Some(Cached::Right(id) | Cached::Old(id)) => Verdict::Proven(id),

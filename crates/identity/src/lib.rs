@@ -1,15 +1,15 @@
-//! Asks the company who somebody is: its LDAP directory, or its identity provider.
+//! Authentication of external accounts, through an LDAP directory or an identity provider.
 //!
-//! What somebody may do is decided by the server. This crate only says which account somebody has, and which roles the
-//! settings give to its groups ([`domain::access::CompanyLogin`]).
+//! The server decides permissions. This crate only determines a user's account, and the roles that the settings map to
+//! its groups ([`domain::access::CompanyLogin`]).
 //!
-//! Every question has a deadline, and the size of an answer is limited. If the company does not answer, that is an outcome
-//! of its own: nobody is refused for it, and it counts as no wrong password.
+//! Every request has a deadline, and response sizes are limited. An unresponsive directory or provider is a distinct
+//! outcome: it does not count as a rejection or as a wrong password.
 
 pub mod ldap;
 pub mod oidc;
 
-/// Reason why the settings cannot be used.
+/// Reason why the settings are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SetUpError(String);

@@ -1,15 +1,16 @@
 //! Logins at an identity provider with OpenID Connect, such as Keycloak or Entra ID, or with plain OAuth 2.
 //!
-//! | part | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `flow` | what the browser keeps while somebody is at the provider |
+//! | `flow` | the state that the browser keeps while the user is at the provider |
 //! | `provider` | requests to the provider |
-//! | `transport` | sends them, directly or through a proxy |
-//! | `published` | its description and its keys, which this node keeps for a while |
+//! | `transport` | sends the requests, directly or through a proxy |
+//! | `published` | cache for the provider's metadata and keys |
 //! | `token`, `keys` | signed tokens |
-//! | `subject` | whether an access token is that of a client or of a person |
+//! | `subject` | whether an access token belongs to a client or to a user |
 //!
-//! People come with the code flow and PKCE. Programs bring an access token that the provider has issued for this server.
+//! Users log in with the authorization code flow and PKCE. Applications present an access token that the provider has
+//! issued for this server.
 
 mod flow;
 mod keys;
@@ -34,23 +35,23 @@ use domain::access::{Account, CompanyLogin, CompanyUser};
 use engine::clock;
 use engine::settings::{self, Oidc, Proxy};
 
-/// Maximum number of remembered tokens of programs. Beyond it all are forgotten.
+/// Maximum number of cached application tokens. Beyond it the cache is cleared.
 const PROGRAMS_MAX: usize = 10_000;
 
-/// Time after which such a token is checked again, seconds. The provider may have withdrawn its key.
+/// Time after which a cached token is verified again, in seconds. The provider may have revoked its key.
 const PROGRAM_S_MAX: u64 = 3_600;
 
-/// Maximum length of an id or name of an account, bytes.
+/// Maximum length of an account ID or name, in bytes.
 const TEXT_BYTES_MAX: usize = 255;
 
-/// Logins at the provider.
+/// Authenticates users and applications with the identity provider.
 #[derive(Debug)]
 pub struct OidcLogins {
     settings: Oidc,
     provider: Provider,
-    /// Tokens of programs that were verified, by their hash.
+    /// Verified application tokens, by hash.
     programs: Mutex<HashMap<[u8; 32], Known>>,
-    /// Why the provider does not answer; `None` while it does.
+    /// Why the provider is unresponsive; `None` while it responds.
     failure: Mutex<Option<String>>,
 }
 
@@ -60,41 +61,41 @@ struct Known {
     until_s: u64,
 }
 
-/// A program that the provider knows.
+/// An application authenticated by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// Client id of the program.
+    /// Client ID of the application.
     pub name: Arc<str>,
-    /// The person for whom it acts; `None` if the token is the client's own.
+    /// The user on whose behalf the application acts; `None` if the token is the client's own.
     pub person: Option<Person>,
-    /// Roles that the settings give to the groups in the token. The client's own token also has those of `client:NAME`.
+    /// Roles mapped from the groups in the token. The client's own token also has those of `client:NAME`.
     pub roles: Arc<[Arc<str>]>,
-    /// When its token ends, seconds since 1970.
+    /// Expiry of the token, as Unix time in seconds.
     pub ends_s: u64,
 }
 
-/// A person who has logged in to a program.
+/// A user who has logged in to an application.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Person {
-    /// Lasting id of the account (`sub`); empty if the token has none.
+    /// Stable ID of the account (`sub`); empty if the token has none.
     pub id: Arc<str>,
-    /// Name of the account, or else its id.
+    /// Name of the account, or its ID as a fallback.
     pub name: Arc<str>,
 }
 
-/// Where a login begins.
+/// The redirect that starts a login.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Departure {
-    /// Address of the provider's login page.
+    /// URL of the provider's login page.
     pub url: String,
-    /// What the browser must keep, for [`COOKIE_S`].
+    /// The cookie that the browser must keep, for [`COOKIE_S`].
     pub cookie: String,
 }
 
-/// What the provider has sent back with the browser.
+/// Parameters of the provider's callback request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Return<'a> {
-    /// What the browser has kept.
+    /// The flow cookie sent by the browser.
     pub cookie: Option<&'a str>,
     /// Parameter `state`.
     pub state: Option<&'a str>,
@@ -106,7 +107,7 @@ pub struct Return<'a> {
     pub issuer: Option<&'a str>,
 }
 
-/// A finished login.
+/// A completed login.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arrival {
     /// The account.
@@ -115,28 +116,28 @@ pub struct Arrival {
     pub page: String,
 }
 
-/// Reason why somebody did not come back with a login.
+/// Reason why an OIDC login failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OidcError {
-    /// The provider does not answer.
+    /// The provider is unresponsive.
     #[error("the identity provider is unavailable")]
     Silent,
-    /// The login took too long, or was begun in another browser.
+    /// The login took too long, or was started in another browser.
     #[error("the login timed out")]
     Late,
-    /// The provider has refused it.
+    /// The provider rejected the login.
     #[error("the identity provider rejected the login")]
     Refused,
-    /// What the provider has sent cannot be used. The log says why.
+    /// The provider's response is invalid. The reason is logged.
     #[error("the identity provider sent an invalid response")]
     Invalid,
 }
 
 impl OidcLogins {
-    /// Logins at this provider. Reads the files that the settings name; blocks meanwhile.
+    /// Creates an authenticator for this provider. Blocks while it reads the files named in the settings.
     ///
     /// # Errors
-    /// A file cannot be used.
+    /// A file is unreadable or invalid.
     pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcLogins, SetUpError> {
         Ok(OidcLogins {
             provider: Provider::new(settings, proxy).map_err(SetUpError)?,
@@ -146,10 +147,10 @@ impl OidcLogins {
         })
     }
 
-    /// Begins a login, after which the browser returns to a page of the console.
+    /// Starts a login, after which the browser returns to a page of the console.
     ///
     /// # Errors
-    /// The provider does not answer.
+    /// The provider is unresponsive.
     pub async fn begin(&self, key: &FlowKey, page: &str) -> Result<Departure, OidcError> {
         let description = self.noted(self.provider.present_description().await)?;
         let flow = Flow::begin(page, now_s());
@@ -169,16 +170,17 @@ impl OidcLogins {
         })
     }
 
-    /// Finishes a login: finds out which account the browser comes back with.
+    /// Completes a login: determines the account from the provider's callback.
     ///
     /// # Errors
-    /// There is none. Nothing was changed.
+    /// The login failed. Nothing was changed.
     pub async fn finish(&self, key: &FlowKey, back: &Return<'_>) -> Result<Arrival, OidcError> {
         let flow = back
             .cookie
             .and_then(|cookie| Flow::resume(cookie, now_s()))
             .ok_or(OidcError::Late)?;
-        // The cookie is known to this browser only, so nobody can be made to finish the login of somebody else.
+        // CSRF protection: only this browser has the cookie, so a user cannot be tricked into completing another user's
+        // login.
         if !back.state.is_some_and(|state| is_equal(state, &flow.state(key))) {
             return Err(OidcError::Late);
         }
@@ -207,7 +209,8 @@ impl OidcLogins {
         })
     }
 
-    /// Checks the signature, the issuer and the time of a token. The error says that the provider does not answer.
+    /// Verifies the signature, issuer and validity period of a token. The outer error means that the provider is
+    /// unresponsive.
     async fn checked(
         &self,
         token: &Unchecked<'_>,
@@ -221,7 +224,7 @@ impl OidcLogins {
         if !matches!(checked, Err(token::Invalid::Signature | token::Invalid::NoKey)) {
             return Ok(checked);
         }
-        // The provider may have replaced a key and kept its id.
+        // The provider may have replaced a key and kept its ID.
         let keys = self.noted(self.provider.newer_keys().await)?;
         Ok(token.check(&keys, issuer, now_s()))
     }
@@ -247,7 +250,7 @@ impl OidcLogins {
             Some(token) => self.noted(self.provider.user_info(token).await)?,
             None => None,
         };
-        // Otherwise it could be about somebody else (OpenID Connect Core 1.0, section 5.3.2).
+        // Otherwise the user info could describe another user (OpenID Connect Core 1.0, section 5.3.2).
         let info = info
             .filter(|info| info["sub"] == claims["sub"])
             .unwrap_or_default();
@@ -257,7 +260,7 @@ impl OidcLogins {
         self.login(id, &[&claims, &info])
     }
 
-    /// Plain OAuth 2 has no ID token. The provider tells who the owner of the token is.
+    /// Plain OAuth 2 has no ID token, so the provider is queried for the owner of the access token.
     async fn with_access_token(&self, tokens: &Value) -> Result<CompanyLogin, OidcError> {
         let token = tokens["access_token"]
             .as_str()
@@ -271,7 +274,7 @@ impl OidcLogins {
             Value::Number(number) => Some(number.to_string()),
             _ => None,
         });
-        // A name can be given to somebody else later.
+        // An ID is required, because a name can later be reassigned to another user.
         let id = id.ok_or_else(|| invalid("the UserInfo response has neither `id` nor `sub`"))?;
         self.login(&id, &[&info])
     }
@@ -315,7 +318,7 @@ impl OidcLogins {
         })
     }
 
-    /// True if a group gives a role.
+    /// True if any group is mapped to a role.
     fn needs_groups(&self) -> bool {
         let mut groups = self.settings.roles.groups();
         groups.any(|(_, group)| !group.starts_with(CLIENT))
@@ -329,8 +332,8 @@ impl OidcLogins {
         roles.into_iter().map(Arc::from).collect()
     }
 
-    /// The program that an access token of the provider belongs to. `None` if the token is not one of this provider, or if
-    /// programs may not use them.
+    /// Authenticates an application by its access token. `None` if the token is not from this provider, or if access
+    /// tokens are disabled for applications.
     pub async fn program(&self, token: &str) -> Option<Result<Program, ProgramError>> {
         let audience = self.settings.audience.as_deref()?;
         let hash: [u8; 32] = Sha256::digest(token).into();
@@ -369,7 +372,7 @@ impl OidcLogins {
     fn program_of(&self, claims: &Claims, audience: &str) -> Result<Program, token::Invalid> {
         let name = claims.of_program(audience)?;
         let mut groups = groups_of(claim(&claims.0, &self.settings.groups_claim));
-        // Tokens of programs have these two claims as well.
+        // Application tokens also have these two claims.
         let mut user_claims = self
             .settings
             .user_claims
@@ -396,7 +399,8 @@ impl OidcLogins {
                 .as_str()
                 .filter(|text| !text.trim().is_empty())
         };
-        // Access tokens often have other claims than ID tokens. The id is the last choice, since it tells readers little.
+        // Access tokens often have different claims from ID tokens. The ID is the last resort, because it is not
+        // human-readable.
         let names = self.settings.user_claims.iter().map(|name| &**name);
         let names = names.filter(|name| *name != "sub");
         let mut names = names.chain(["preferred_username", "upn", "username", "email", "sub"]);
@@ -406,7 +410,7 @@ impl OidcLogins {
         }
     }
 
-    /// The name by which accounts of this provider are stored.
+    /// The source name under which accounts of this provider are stored.
     pub fn source(&self) -> &str {
         self.settings.provider.source()
     }
@@ -416,20 +420,20 @@ impl OidcLogins {
         self.settings.button.as_deref()
     }
 
-    /// The address of this server at which logins must begin.
+    /// The URL of this server at which logins must start.
     pub fn redirect_url(&self) -> &str {
         &self.settings.redirect_url
     }
 
-    /// The claim with the groups.
+    /// Name of the claim that contains the groups.
     pub fn groups_claim(&self) -> &str {
         &self.settings.groups_claim
     }
 
-    /// The page of the provider that ends the login there; `None` if it has none.
+    /// The provider's logout URL; `None` if it has none.
     ///
     /// # Errors
-    /// The provider does not answer.
+    /// The provider is unresponsive.
     pub async fn logout_url(&self) -> Result<Option<String>, OidcError> {
         let description = self.noted(self.provider.description().await)?;
         let client = [("client_id", &*self.settings.client_id)];
@@ -439,7 +443,7 @@ impl OidcLogins {
             .map(|url| with_query(url, &client)))
     }
 
-    /// Notes whether the provider has answered.
+    /// Records whether the provider responded.
     fn noted<T>(&self, answer: Outcome<T>) -> Result<T, OidcError> {
         match answer {
             Ok(answer) => {
@@ -470,28 +474,28 @@ impl OidcLogins {
     }
 }
 
-/// Begin of the names by which the settings give roles to programs.
+/// Prefix of the names by which the settings map roles to applications.
 const CLIENT: &str = "client:";
 
-/// Reason why the token of a program is refused.
+/// Reason why the token of an application is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProgramError {
-    /// The provider does not answer, so the token cannot be checked.
+    /// The provider is unresponsive, so the token cannot be verified.
     Silent,
-    /// It has expired.
+    /// The token has expired.
     Expired,
-    /// It cannot be used here. The log says why.
+    /// The token is not valid for this server. The reason is logged.
     Refused,
 }
 
-/// The groups in a claim. None of them may pass for a program.
+/// The groups in a claim. A group must not be able to impersonate an application.
 fn groups_of(claim: Option<&Value>) -> Vec<String> {
     let mut groups = claim.map(texts).unwrap_or_default();
     groups.retain(|group| !group.starts_with(CLIENT));
     groups
 }
 
-/// Adds parameters to an address, which may have some.
+/// Appends query parameters to a URL, which may already have some.
 fn with_query(url: &str, parameters: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     let query = query.extend_pairs(parameters).finish();
@@ -504,7 +508,7 @@ fn invalid(why: &str) -> OidcError {
     OidcError::Invalid
 }
 
-/// Compares two texts. The time that it takes does not reveal where they differ.
+/// Compares two strings in constant time.
 fn is_equal(one: &str, other: &str) -> bool {
     let key = rand::random::<[u8; 32]>();
     let hash = |text: &str| Sha256::new().chain_update(key).chain_update(text).finalize();

@@ -12,17 +12,17 @@ use crate::notice::Topic;
 use crate::source::{Each, Result, SourceError};
 use client::{Attributes, is_cipher};
 
-/// Maximum size of a config. The server has a lower limit, and says so.
+/// Maximum size of a config. The server enforces and reports a lower limit.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
-/// End of the message about a list without configs.
+/// Suffix of the error message for a metadata list without configs.
 const NOTHING_LISTED: &str = "it lists no configs";
 
-/// Reads a zip file whose configs belong to `namespace`. Nacos writes encrypted configs without their key, and in plain
-/// text if it has the plugin. They are left out, unless `decrypts` is true.
+/// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
+/// plaintext if it has the plugin. They are skipped unless `decrypts` is true.
 ///
 /// # Errors
-/// The file is of another kind, or is damaged.
+/// The file has another format or is corrupt.
 pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let no_config = |name: &str| {
@@ -33,9 +33,9 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     };
     let mut archive = match Archive::open(Box::new(file)) {
         Ok(archive) => archive,
-        // An export without a hit, which is not a mistake.
+        // An export that matched no configs is not an error.
         Err(Unreadable::Empty { unrecognized }) => {
-            // A file that has only something else is one.
+            // An archive that contains only unrecognized files is an error.
             let why = "not in a group directory, or not listed in the archive's metadata";
             let failed = |name| each(Left::failed(format!("file {name}"), why));
             return unrecognized.iter().try_for_each(failed);
@@ -94,12 +94,12 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     missing.iter().try_for_each(|name| each(lost(name)))
 }
 
-/// Whether a text that is valid as UTF-8 is really UTF-16 without a byte order mark. Every second byte of that is 0.
+/// Whether a string that is valid UTF-8 is actually UTF-16 without a byte order mark, in which every second byte is 0.
 pub fn is_utf16(text: &str) -> bool {
     text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
-/// The attributes that the archive has. A type that follows from the data id may be guessed.
+/// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
 fn attributes(about: &About) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == kind_of(&about.data_id) {

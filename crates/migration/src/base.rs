@@ -1,5 +1,5 @@
-//! The sync base as import and export use it. Both copy from a source to a target, and must not undo what only the target
-//! has changed since the two last agreed.
+//! The sync base as used by import and export. Both copy from a source to a target, and must not undo changes made only
+//! in the target since the two were last in sync.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub fn subject(item: &Item) -> Option<(Followed, Md5)> {
     }
 }
 
-/// The MD5 that stands for the weight, the state and the metadata of an instance.
+/// The MD5 of the weight, state and metadata of an instance.
 pub fn md5_of_instance(it: &Instance) -> Md5 {
     let metadata = it
         .metadata
@@ -49,31 +49,30 @@ fn instance(name: &Name, ip: &str, port: u16, cluster: &str) -> Followed {
     Followed::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
-/// The IDs in a base under which the source of an import was known before, such as that of its database. `md5s` are those
-/// of all its configs.
+/// Previous IDs of an import source in a base, such as the ID of its database. `md5s` are the MD5s of all its configs.
 pub fn aliases(base: &[BaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
     })
 }
 
-/// What the target has done to an item since the base.
+/// How an item has changed in the target since the base.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drift {
-    /// Nothing that a copy would undo, or there is no base.
+    /// There is no change that a copy would undo, or there is no base.
     None,
-    /// Only the target has changed it.
+    /// Only the target has changed the item.
     Changed,
-    /// The target has deleted it, and the source has not changed it.
+    /// The target has deleted the item, and the source has not changed it.
     Deleted,
-    /// Both have changed it.
+    /// Both sides have changed the item.
     Conflict,
-    /// The target has deleted it, and the source has changed it.
+    /// The target has deleted the item, and the source has changed it.
     DeletionConflict,
 }
 
 impl Drift {
-    /// Compares the MD5s of source and target with those that they had at the base, in the same order.
+    /// Compares the MD5s of source and target with their MD5s in the base, given in the same order.
     pub fn between(source: Md5, target: Option<Md5>, base: Option<(Md5, Md5)>) -> Drift {
         let Some((source_before, target_before)) = base else {
             return Drift::None;
@@ -87,8 +86,8 @@ impl Drift {
         }
     }
 
-    /// The result for an item that must not be written. Without `overwrites`, a difference still fails the command, as
-    /// any other does.
+    /// The result for an item that must not be written. Without `overwrites`, the difference still fails the command,
+    /// like any other difference.
     pub fn kept(self, overwrites: bool) -> Option<Imported> {
         let (why, is_newer) = match self {
             Drift::Changed => (
@@ -127,13 +126,13 @@ impl Drift {
     }
 }
 
-/// An entry of the base in requests and answers.
+/// An entry of the base in requests and responses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Row {
     #[serde(flatten)]
     key: RowKey,
-    /// MD5s of the other registry and of this cluster. A request removes the entry if they are absent.
+    /// MD5s of the remote registry and of this cluster. A request removes the entry if they are absent.
     md5s: Option<[String; 2]>,
     /// The [`RegistryId`] in hexadecimal digits.
     registry: String,
@@ -156,7 +155,7 @@ enum RowKey {
 }
 
 impl Row {
-    /// A row that stores an entry, or removes it if nothing is agreed.
+    /// A row that stores an entry, or removes it if `agreed` is `None`.
     pub fn new(about: &Followed, agreed: Option<Agreed>, registry: RegistryId) -> Row {
         let namespace = about.namespace_id().as_str().to_owned();
         let key = match about {

@@ -1,4 +1,4 @@
-//! What a source hands over, on its way into rnacos: which items are wanted, and in which batches they are written.
+//! Filters the items that a source yields and groups them into batches for writing to rnacos.
 
 use std::collections::BTreeSet;
 
@@ -10,29 +10,29 @@ use crate::report::{Imported, Report};
 
 /// Maximum number of items in a batch.
 const ITEMS_MAX: usize = 500;
-/// Maximum number of users, roles and permissions in a batch. They come together, because a dry run must know the users
-/// of roles.
+/// Maximum number of users, roles and permissions in a batch. They are sent together, because a dry run must know the
+/// users that roles refer to.
 const ACCOUNTS_MAX: usize = 10_000;
-/// Size of the texts in a batch, in bytes. A single item can be larger.
+/// Maximum total content size of a batch, in bytes. A single item can be larger.
 const BATCH_BYTES: usize = 4 << 20;
-/// Size of an item beside its texts, in bytes.
+/// Size of an item excluding its content, in bytes.
 const ITEM_BYTES: usize = 200;
 /// Maximum number of changes in the history of a config. The server keeps fewer, depending on its settings.
 const HISTORY_MAX: usize = 1_000;
 
-/// The part of a source that is wanted.
+/// Selects the part of a source to import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
-    /// Ids of namespaces, with an empty one for the default namespace. Without any, all are wanted.
+    /// Namespace IDs, with an empty ID for the default namespace. An empty set selects all.
     namespaces: BTreeSet<String>,
-    /// Whether users, roles and permissions are left out.
+    /// Whether users, roles and permissions are skipped.
     without_users: bool,
-    /// Whether encrypted configs are taken in plain text, if the source decrypts them.
+    /// Whether encrypted configs are imported as plaintext, if the source decrypts them.
     decrypts: bool,
 }
 
 impl Wanted {
-    /// Everything, or only these namespaces, with or without users.
+    /// Selects all namespaces or only the given ones, with or without users.
     pub fn new<'a>(namespaces: impl IntoIterator<Item = &'a str>, without_users: bool) -> Wanted {
         let namespaces = namespaces.into_iter().map(default_as_empty);
         Wanted {
@@ -42,28 +42,28 @@ impl Wanted {
         }
     }
 
-    /// The same, with encrypted configs in plain text or not.
+    /// Sets whether encrypted configs are imported as plaintext.
     #[must_use]
     pub fn decrypted(self, decrypts: bool) -> Wanted {
         Wanted { decrypts, ..self }
     }
 
-    /// Whether encrypted configs are wanted in plain text.
+    /// Whether encrypted configs are imported as plaintext.
     pub fn decrypts(&self) -> bool {
         self.decrypts
     }
 
-    /// The namespaces that were named, with an empty id for the default one.
+    /// The explicitly selected namespaces, with an empty ID for the default one.
     pub fn named_namespaces(&self) -> impl Iterator<Item = &str> {
         self.namespaces.iter().map(String::as_str)
     }
 
-    /// Whether a namespace is wanted.
+    /// Whether a namespace is selected.
     pub fn has_namespace(&self, id: &str) -> bool {
         self.namespaces.is_empty() || self.namespaces.contains(default_as_empty(id))
     }
 
-    /// Whether users, roles and permissions are wanted.
+    /// Whether users, roles and permissions are selected.
     pub fn has_users(&self) -> bool {
         !self.without_users
     }
@@ -85,26 +85,26 @@ pub struct Batch {
     labels: Vec<String>,
 }
 
-/// Takes what a source hands over, and gives it back in batches.
+/// Collects the items of a source into batches.
 #[derive(Debug, Default)]
 pub struct Intake {
-    /// What came along so far.
+    /// Results of the import so far.
     pub report: Report,
-    /// Number of items that the source has handed over.
+    /// Number of items received from the source.
     pub taken: usize,
     /// Number of configs that the source has announced.
     pub expected: usize,
     wanted: Wanted,
-    /// Namespaces that the source has handed over.
+    /// Namespaces received from the source.
     declared: BTreeSet<String>,
-    /// Namespaces in which there is something.
+    /// Namespaces that contain at least one item.
     used: BTreeSet<String>,
     batch: Batch,
     batch_bytes: usize,
 }
 
 impl Intake {
-    /// Begins with an empty report.
+    /// Creates a batcher with an empty report.
     pub fn new(wanted: Wanted, report: Report) -> Intake {
         Intake {
             wanted,
@@ -113,7 +113,7 @@ impl Intake {
         }
     }
 
-    /// Takes something from the source. Returns a batch if one is full.
+    /// Adds an item from the source. Returns a batch if one is full.
     pub fn take(&mut self, found: Found) -> Option<Batch> {
         let mut item = match found {
             Found::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
@@ -147,7 +147,7 @@ impl Intake {
         self.add(item)
     }
 
-    /// Returns what is left when the source has ended.
+    /// Returns the remaining batches after the source has ended.
     pub fn end(&mut self) -> Vec<Batch> {
         let is_known = |id: &&String| id.is_empty() || self.declared.contains(*id) || self.used.contains(*id);
         let missing: Vec<_> = self
@@ -164,7 +164,7 @@ impl Intake {
                 is_failure: true,
             });
         }
-        // Nacos shows configs of a namespace that nobody has created only to those who know its id.
+        // Nacos shows the configs of an implicit namespace only to users who know its ID.
         let undeclared = self.used.difference(&self.declared).filter(|id| !id.is_empty());
         let undeclared: Vec<_> = undeclared.cloned().collect();
         let mut batches = Vec::new();
@@ -181,7 +181,7 @@ impl Intake {
         batches
     }
 
-    /// Notes the results for the items of a batch.
+    /// Records the results for the items of a batch.
     pub fn note(&mut self, labels: Vec<String>, results: Vec<Imported>) {
         for (label, imported) in labels.into_iter().zip(results) {
             self.report.add(label, imported);
@@ -205,7 +205,7 @@ impl Intake {
         self.report.md5s.insert(config.name.clone(), md5);
     }
 
-    /// Adds an item to the batch, or returns the batch and begins another one with the item.
+    /// Adds an item to the batch, or returns the batch and starts a new one with the item.
     fn add(&mut self, item: Item) -> Option<Batch> {
         let bytes = ITEM_BYTES + text_bytes(&item);
         let is_account = |item: &Item| matches!(item, Item::User(_) | Item::Role(_) | Item::Permission(_));
@@ -215,7 +215,7 @@ impl Intake {
             ITEMS_MAX
         };
         let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
-        // Servers before 0.4 refuse a whole batch that has a prompt or a skill.
+        // Servers before 0.4 reject the entire batch if it contains a prompt or a skill.
         let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
         let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
@@ -317,7 +317,7 @@ mod tests {
             assert!(intake.take(found).is_none());
         }
         let (items, labels) = intake.end().pop().expect("a batch").into_parts();
-        // Nobody has declared the namespace.
+        // The source did not declare the namespace.
         assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
         intake.note(labels, items.iter().map(|_| Outcome::Created.into()).collect());
         assert_eq!(intake.report.count(Outcome::Created), 2);

@@ -1,4 +1,4 @@
-//! What a registry holds, in the same words for each kind of registry.
+//! A product-independent model of the data in a registry.
 
 use std::collections::BTreeMap;
 
@@ -9,23 +9,23 @@ use client::{Attributes, ClusterSettings, Key, ServiceSettings};
 use domain::ai::copy::VersionCopy;
 use domain::model::address;
 
-/// Something that a registry holds.
+/// An item stored in a registry.
 ///
-/// The default namespace has an empty id here, and is `public` for people.
+/// The default namespace has an empty ID here, and is displayed as `public`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "item", rename_all = "camelCase")]
 pub enum Item {
-    /// A namespace besides the default one.
+    /// A namespace other than the default one.
     Namespace(Namespace),
     /// A config.
     Config(Box<Config>),
-    /// A variant of a config.
+    /// A gray version of a config.
     Variant(Box<Variant>),
     /// A user.
     User(User),
-    /// A user has a role.
+    /// A role assigned to a user.
     Role(Role),
-    /// A role has a permission.
+    /// A permission granted to a role.
     Permission(Permission),
     /// Settings of a service.
     Service(Service),
@@ -39,32 +39,32 @@ pub enum Item {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: String,
     /// Display name of the namespace.
     pub name: String,
     /// Description of the namespace.
     #[serde(default)]
     pub description: String,
-    /// Whether applications use it in the source although it was never created there.
+    /// Whether applications use the namespace in the source although it was never created there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_implicit: bool,
 }
 
-/// Namespace, group and data id of a config, or namespace, group and name of a service.
+/// Namespace, group and Data ID of a config, or namespace, group and name of a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Name {
-    /// Id of the namespace; empty for the default one.
+    /// ID of the namespace; empty for the default one.
     pub namespace: String,
     /// Group.
     pub group: String,
-    /// Data id, or name of the service.
+    /// Data ID, or name of the service.
     pub name: String,
 }
 
 impl Name {
-    /// A name. `public` is the default namespace.
+    /// Creates a name. `public` means the default namespace.
     pub fn new(namespace: &str, group: &str, name: &str) -> Name {
         Name {
             namespace: default_as_empty(namespace).to_owned(),
@@ -73,12 +73,12 @@ impl Name {
         }
     }
 
-    /// The id of the namespace as people know it.
+    /// The namespace ID as displayed to users.
     pub fn public_namespace(&self) -> &str {
         default_as_public(&self.namespace)
     }
 
-    /// The name as requests have it.
+    /// The name as a request key.
     pub fn key(&self) -> Key<'_> {
         (self.public_namespace(), &self.group, &self.name)
     }
@@ -90,7 +90,7 @@ impl std::fmt::Display for Name {
     }
 }
 
-/// The id of a namespace as items have it.
+/// The namespace ID as used in items: empty for the default namespace.
 pub fn default_as_empty(namespace: &str) -> &str {
     match namespace.trim() {
         "public" => "",
@@ -98,7 +98,7 @@ pub fn default_as_empty(namespace: &str) -> &str {
     }
 }
 
-/// The id of a namespace as people know it.
+/// The namespace ID as displayed to users: `public` for the default namespace.
 pub fn default_as_public(namespace: &str) -> &str {
     if namespace.is_empty() { "public" } else { namespace }
 }
@@ -107,18 +107,19 @@ pub fn default_as_public(namespace: &str) -> &str {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
-    /// Namespace, group and data id.
+    /// Namespace, group and Data ID.
     #[serde(flatten)]
     pub name: Name,
     /// Content of the config.
     pub content: String,
-    /// What it has beside the content.
+    /// Attributes of the config.
     #[serde(default)]
     pub attributes: Attributes,
     /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<PastChange>,
-    /// Whether the source says that the config has no beta variant. One from an earlier import was stopped then.
+    /// Whether the source reports that the config has no beta version. If so, a previously imported beta version has
+    /// been stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_beta: bool,
 }
@@ -129,11 +130,11 @@ pub fn is_message_of_import(message: &str) -> bool {
     source.is_some_and(|source| source.contains('/') && !source.contains(' '))
 }
 
-/// Maximum size of a config with its history, in bytes. The server writes both at once.
+/// Maximum size of a config with its history, in bytes. The server writes both atomically.
 pub const HISTORY_BYTES_MAX: usize = 11 << 20;
 
 impl Config {
-    /// Drops the oldest changes beyond [`HISTORY_BYTES_MAX`] and beyond this number. Returns how many.
+    /// Drops the oldest changes that exceed [`HISTORY_BYTES_MAX`] or the count `most`. Returns the number dropped.
     pub fn limit_history(&mut self, most: usize) -> usize {
         let mut left = HISTORY_BYTES_MAX.saturating_sub(self.content.len());
         let newest = self.history.iter().rev().take(most);
@@ -148,20 +149,20 @@ impl Config {
     }
 }
 
-/// A variant of a config, which only some clients see.
+/// A gray version of a config, which only some clients receive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Variant {
-    /// Name of the variant.
+    /// Name of the gray version.
     pub variant: String,
-    /// Who sees it.
+    /// Selects the clients that receive the gray version.
     pub rule: Rule,
-    /// The config with the variant's content.
+    /// The config with the content of the gray version.
     #[serde(flatten)]
     pub config: Config,
 }
 
-/// Who sees a variant, in the words of Nacos' tables.
+/// The rule that selects the clients of a gray version, as stored in Nacos' tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
@@ -174,7 +175,7 @@ pub struct Rule {
     /// Addresses for `beta`, the tag for `tag`.
     #[serde(rename = "expr")]
     pub expression: String,
-    /// If several variants match a client, it sees the one with the highest priority.
+    /// If several gray versions match a client, it receives the one with the highest priority.
     #[serde(default)]
     pub priority: i32,
 }
@@ -187,15 +188,15 @@ pub struct PastChange {
     pub operation: Operation,
     /// The content before an update, and the inserted or deleted content otherwise.
     pub content: String,
-    /// What the version had beside the content.
+    /// Attributes of that version.
     #[serde(default)]
     pub attributes: Attributes,
-    /// Time of the change, ms since the epoch.
+    /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// Who made it.
+    /// User who made the change.
     #[serde(default)]
     pub user: String,
-    /// Address from which it was made.
+    /// IP address from which the change was made.
     #[serde(default)]
     pub ip: String,
 }
@@ -207,9 +208,9 @@ pub enum Operation {
     /// The config was created.
     #[default]
     Insert,
-    /// It was replaced.
+    /// The config was updated.
     Update,
-    /// It was deleted.
+    /// The config was deleted.
     Delete,
 }
 
@@ -219,7 +220,7 @@ pub enum Operation {
 pub struct User {
     /// Name.
     pub user: String,
-    /// bcrypt hash of the password; empty if the source does not tell it.
+    /// bcrypt hash of the password; empty if the source does not provide it.
     pub password: String,
 }
 
@@ -245,13 +246,13 @@ pub struct Role {
 pub struct Permission {
     /// The role.
     pub role: String,
-    /// `namespace:group:type/name`, with `*` for anything.
+    /// `namespace:group:type/name`, with `*` as a wildcard.
     pub resource: String,
     /// `r`, `w` or `rw`.
     pub action: String,
 }
 
-/// What an operator has set for a service.
+/// Operator settings of a service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Service {
@@ -261,7 +262,7 @@ pub struct Service {
     /// Whether its instances are ephemeral.
     #[serde(default)]
     pub ephemeral: bool,
-    /// Share of healthy instances at or below which all are shown as healthy.
+    /// Ratio of healthy instances at or below which all are reported as healthy.
     #[serde(default)]
     pub protect_threshold: f64,
     /// Metadata.
@@ -270,13 +271,13 @@ pub struct Service {
     /// The selector as JSON; empty for none.
     #[serde(default)]
     pub selector: String,
-    /// The clusters whose settings are not the default ones.
+    /// The clusters with non-default settings.
     #[serde(default)]
     pub clusters: BTreeMap<String, ClusterSettings>,
 }
 
 impl Service {
-    /// A service with the settings that a server has told.
+    /// Creates a service from the settings that a server reported.
     pub fn new(name: Name, ephemeral: bool, settings: ServiceSettings) -> Service {
         Service {
             name,
@@ -302,11 +303,11 @@ pub struct Instance {
     pub ip: String,
     /// Port.
     pub port: u16,
-    /// Share of the traffic.
+    /// Load-balancing weight.
     pub weight: f64,
-    /// Whether clients get it.
+    /// Whether the instance is enabled, that is, returned to clients.
     pub enabled: bool,
-    /// Whether it is healthy.
+    /// Whether the instance is healthy.
     #[serde(default)]
     pub healthy: bool,
     /// Metadata.
@@ -315,7 +316,7 @@ pub struct Instance {
 }
 
 impl Item {
-    /// Kind and name, for people.
+    /// Kind and name, for display.
     pub fn label(&self) -> String {
         match self {
             Item::Namespace(it) => format!("namespace {}", it.id),
@@ -331,34 +332,34 @@ impl Item {
     }
 }
 
-/// What a source hands over.
+/// An event that a source yields.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Found {
-    /// Something that can be taken over.
+    /// An item that can be imported.
     Item(Item),
-    /// Something that cannot.
+    /// An item that cannot be imported.
     Left(Left),
-    /// This number of configs follows, unless some come or go meanwhile.
+    /// The number of configs that follow, unless configs are created or deleted in the meantime.
     Configs(usize),
-    /// Something to know before the move, with the name of what it concerns.
+    /// A notice to read before migrating, with the name of the affected item.
     Notice(Topic, Option<String>),
 }
 
-/// Something that is not taken over.
+/// An item that is not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Left {
-    /// What it is.
+    /// Description of the item.
     pub what: String,
-    /// Why it is not taken over.
+    /// Reason why the item is not imported.
     pub why: String,
-    /// Whether it could not be read, although the source offers it.
+    /// Whether the source offers the item but reading it failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure: bool,
 }
 
 impl Left {
-    /// Names something that could not be read.
+    /// Reports an item that could not be read.
     pub fn failed(what: impl Into<String>, why: impl Into<String>) -> Found {
         Found::Left(Left {
             what: what.into(),
@@ -367,7 +368,7 @@ impl Left {
         })
     }
 
-    /// Names something that is not taken over.
+    /// Reports an item that is skipped.
     pub fn because(what: impl Into<String>, why: impl Into<String>) -> Found {
         Found::Left(Left {
             what: what.into(),

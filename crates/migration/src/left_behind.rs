@@ -1,4 +1,4 @@
-//! What a copier does not copy, for its report. The list of stored kinds says which kinds these are.
+//! Reports the kinds of data that a copier skips, based on the list of stored kinds.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use crate::item::Left;
 use client::{Client, ClientError, Result};
 use domain::kinds::{Copier, StoredKind};
 
-/// The route by which rnacos counts what a namespace has.
+/// The rnacos route that counts the contents of a namespace.
 const HOLDINGS: &str = "/v3/console/rnacos/namespaces/holdings";
 
-/// The kinds that a namespace of the source has, and that the copier leaves behind. `more` are kinds that it would copy to
-/// another target, each with the reason. If the source does not count them, they are named without a number.
+/// The kinds of data in a source namespace that the copier skips. `more` are kinds that it would copy to another
+/// target, each with the reason. If the source provides no counts, the kinds are listed without a number.
 ///
 /// # Errors
-/// The source does not answer.
+/// The source does not respond.
 pub async fn of_namespace(
     source: &mut Client,
     namespace: &str,
@@ -23,7 +23,7 @@ pub async fn of_namespace(
     more: &[(StoredKind, &'static str)],
 ) -> Result<Vec<Left>> {
     let counts = holdings(source, namespace).await?;
-    // A name and a description are no content of a namespace.
+    // Name and description do not count as contents of a namespace.
     let named = more
         .iter()
         .copied()
@@ -46,7 +46,7 @@ pub async fn of_namespace(
     Ok(found.collect())
 }
 
-/// How many things of each kind a namespace has; `None` if the source does not count them.
+/// Number of items of each kind in a namespace; `None` if the source provides no counts.
 pub(crate) async fn holdings(
     source: &mut Client,
     namespace: &str,
@@ -61,7 +61,7 @@ pub(crate) async fn holdings(
     }
 }
 
-/// The kinds that belong to no namespace and that the copier leaves behind.
+/// The cluster-wide kinds of data that the copier skips.
 pub fn of_cluster(copier: Copier) -> Left {
     let names: Vec<_> = copier.left_with_cluster().map(StoredKind::name).collect();
     left(

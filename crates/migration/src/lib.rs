@@ -1,4 +1,4 @@
-//! Moves data between registries: the sources, the items that they hold, and the report of an import.
+//! Migrates data between registries: the sources, their items, and the import report.
 
 pub mod archive;
 pub mod base;

@@ -1,6 +1,6 @@
-//! The MySQL database behind a Nacos: everything, also the history and what its API does not list.
+//! Reads the MySQL database of a Nacos server, including the history and data that its API does not list.
 //!
-//! Tables differ between versions, so columns are read by name, and those that are missing count as empty.
+//! Tables differ between versions, so columns are read by name, and missing ones are treated as empty.
 
 mod configs;
 mod rows;
@@ -18,15 +18,15 @@ use crate::item::{
 };
 use crate::source::{Result, SourceError};
 
-/// Table with all variants, since Nacos 2.5.
+/// Table of all gray versions, since Nacos 2.5.
 const VARIANTS: &str = "config_info_gray";
-/// The two tables of before. Newer versions may leave variants there that were ended long ago.
+/// The two gray version tables before Nacos 2.5. Newer versions may leave long-stopped gray versions in them.
 const OLD_VARIANTS: &[&str] = &["config_info_beta", "config_info_tag"];
 
-/// Code of MySQL for a table that does not exist.
+/// MySQL error code for a table that does not exist.
 const NO_TABLE: u16 = 1146;
 
-/// A login at the database.
+/// Database credentials.
 #[derive(Clone)]
 pub struct Login {
     /// Name of the database user.
@@ -35,11 +35,11 @@ pub struct Login {
     pub password: String,
 }
 
-/// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The login replaces the one in the URL. Without
-/// a zone, times are read in that of the database server. Those after `now_ms` get a notice.
+/// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The credentials override those in the URL.
+/// Without a time zone, that of the database server is used. Times after `now_ms` produce a notice.
 ///
 /// # Errors
-/// The database does not answer, refuses the login, or is not a database of Nacos.
+/// The database does not respond, rejects the credentials, or is not a Nacos database.
 pub async fn read(
     url: &str,
     login: Option<Login>,
@@ -79,7 +79,7 @@ pub async fn read(
             "Nacos does not store them in its database; import them from the Nacos URL",
         ))
         .await?;
-    // The answer to the end changes nothing any more.
+    // The result of disconnecting does not matter.
     drop(reader.connection.disconnect().await);
     Ok(())
 }
@@ -125,7 +125,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Returns whether there is such a table.
+    /// Returns whether the table exists.
     async fn variants(&mut self, table: &str) -> Result<bool> {
         let mut known = std::collections::BTreeSet::new();
         let Some(rows) = self.table(table).await? else {
@@ -155,7 +155,8 @@ impl Reader<'_> {
         Ok(true)
     }
 
-    /// Names prompts, skills and what else Nacos 3.2 lists there. A plugin of Nacos stores their contents.
+    /// Reports the prompts, skills and other resources that Nacos 3.2 lists in the database. A Nacos plugin stores
+    /// their contents.
     async fn resources(&mut self) -> Result<()> {
         for row in self.table("ai_resource").await?.unwrap_or_default() {
             let [kind, namespace, name] = ["type", "namespace_id", "name"].map(|column| text(&row, column));

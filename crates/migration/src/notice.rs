@@ -1,4 +1,4 @@
-//! What a company must know before its applications move. An import ends with it.
+//! Notices that operators must read before migrating applications. They are shown at the end of an import.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of names in a notice.
 const NAMES_MAX: usize = 1_000;
 
-/// Something that works differently after the move, or that the import cannot do.
+/// A behaviour that differs after the migration, or a limitation of the import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Topic {
@@ -15,34 +15,34 @@ pub enum Topic {
     Logins,
     /// The source checks the health of a service's persistent instances.
     HealthChecks,
-    /// It checks them with HTTP requests.
+    /// The source uses HTTP health checks.
     HttpChecks,
-    /// It checks them with database queries.
+    /// The source uses MySQL health checks.
     MysqlChecks,
     /// A service has a selector.
     Selectors,
     /// A service has ephemeral and persistent instances, which only Nacos 1 allows.
     MixedServices,
-    /// A config comes along as cipher text with its key.
+    /// A config is imported as ciphertext with its data key.
     StaysEncrypted,
-    /// An encrypted config does not come along.
+    /// An encrypted config is not imported.
     LeftEncrypted,
-    /// An encrypted config comes along in plain text, as the operator has asked.
+    /// An encrypted config is imported as plaintext, as the operator requested.
     Decrypted,
-    /// Applications use a namespace that nobody has created.
+    /// Applications use a namespace that was never created.
     Uncreated,
-    /// The source does not tell all such namespaces.
+    /// The source does not report all implicit namespaces.
     UntoldNamespaces,
-    /// The source has a MySQL database, or does not tell which one it has.
+    /// The source has a MySQL database, or does not report its database type.
     Database,
-    /// The source has a database that no command reads.
+    /// The source has a database that no command can read.
     OtherDatabase,
     /// The history in the database has times in the future.
     TimeZone,
 }
 
 impl Topic {
-    /// What it means, and what to do.
+    /// Explanation and recommended action.
     pub fn text(self) -> &'static str {
         match self {
             Topic::Logins => {
@@ -105,16 +105,16 @@ impl Topic {
     }
 }
 
-/// A topic with what it concerns.
+/// A topic with the affected items.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Notice {
     /// The topic.
     pub topic: Topic,
     /// See [`Topic::text`].
     pub text: &'static str,
-    /// Number of configs, services or namespaces that it concerns.
+    /// Number of affected configs, services or namespaces.
     pub count: usize,
-    /// The first of them.
+    /// Names of the first affected items.
     pub names: Vec<String>,
 }
 
@@ -123,7 +123,7 @@ pub struct Notice {
 pub struct Notices(BTreeMap<Topic, Notice>);
 
 impl Notices {
-    /// Adds a topic, with the name of something that it concerns.
+    /// Adds a topic, with the name of an affected item.
     pub fn add(&mut self, topic: Topic, name: Option<String>) {
         let notice = self.0.entry(topic).or_insert_with(|| Notice {
             topic,

@@ -1,6 +1,6 @@
-//! r-nacos: its transfer file, its SQLite file and its data folder.
+//! r-nacos formats: the transfer file, the SQLite file and the data directory.
 //!
-//! All hold records: the name of a table, a key and a value. [`Records`] turns them into items.
+//! All contain records that consist of a table name, a key and a value. [`Records`] converts them into items.
 
 mod accounts;
 mod backup;

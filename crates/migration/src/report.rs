@@ -1,4 +1,4 @@
-//! What came along in an import and what did not.
+//! The report of what was imported and what was skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,24 @@ use serde_json::{Value, json};
 use crate::item::{Left, Name};
 use crate::notice::Notices;
 
-/// What became of an item or, in a dry run, would become of it.
+/// The outcome of importing an item, or the predicted outcome in a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Outcome {
-    /// It was created.
+    /// The item was created.
     Created,
-    /// It replaced another one.
+    /// The item replaced an existing one.
     Changed,
-    /// The same is in the target already.
+    /// The target already has an identical item.
     Equal,
-    /// Another one is in the target, and was not changed.
+    /// The target has a different item, which was left unchanged.
     Kept,
-    /// It cannot be stored.
+    /// The item cannot be stored.
     Refused,
 }
 
 impl Outcome {
-    /// All of them, in the order of reports.
+    /// All outcomes, in report order.
     pub const ALL: [Outcome; 5] = [
         Outcome::Created,
         Outcome::Changed,
@@ -35,21 +35,21 @@ impl Outcome {
     ];
 }
 
-/// Result for an item.
+/// The result of importing an item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Imported {
-    /// What became of it.
+    /// The outcome for the item.
     pub outcome: Outcome,
-    /// The reason, or what differs.
+    /// The reason for the outcome, or a description of the differences.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// Whether the target has a newer change than the source, so that the difference is no failure.
+    /// Whether the target has a newer change than the source, in which case the difference is not a failure.
     #[serde(default, rename = "isNewer", skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
 }
 
 impl Imported {
-    /// A result with its reason.
+    /// Creates a result with a reason.
     pub fn new(outcome: Outcome, why: impl Into<String>) -> Imported {
         let why = why.into();
         Imported {
@@ -66,35 +66,35 @@ impl From<Outcome> for Imported {
     }
 }
 
-/// Counts of an import, and its items by name.
+/// The counts of an import and the names of its items.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Maximum number of names for each outcome, and of everything left out; `None`: all are named. With a maximum, equal
-    /// items are only counted, unless there is something to say about them.
+    /// Maximum number of names listed per outcome and for skipped items; `None` lists all. With a maximum, equal items
+    /// are only counted, unless they have a remark.
     names_max: Option<usize>,
-    /// Number of items, and of those in `items`.
+    /// Per outcome, the total number of items and the number listed in `items`.
     counts: BTreeMap<Outcome, (usize, usize)>,
     items: Vec<(String, Imported)>,
     left: Vec<Left>,
     left_count: usize,
-    /// Whether something could not be read.
+    /// Whether any part of the source could not be read.
     has_failures: bool,
-    /// What only the target has.
+    /// Items that exist only in the target.
     surplus: Vec<Left>,
-    /// What to know before the move.
+    /// Notices to read before migrating applications.
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<Name, String>,
-    /// Labels of the items of which the target has a newer change.
+    /// Labels of the items that have a newer change in the target.
     newer: BTreeSet<String>,
-    /// Why the import ended too early.
+    /// The reason why the import was aborted.
     pub broken_off: Option<String>,
-    /// Configs that have another text in the target afterwards; `None` if nobody has compared them.
+    /// Configs whose content differs in the target after the import; `None` if they were not compared.
     pub differing: Option<Vec<String>>,
 }
 
 impl Report {
-    /// An empty report that names at most this number of items for each outcome.
+    /// Creates an empty report that lists at most this many items per outcome.
     pub fn brief(names_max: usize) -> Report {
         Report {
             names_max: Some(names_max),
@@ -116,7 +116,7 @@ impl Report {
         }
     }
 
-    /// Adds something that is not taken over.
+    /// Adds a skipped item.
     pub fn leave(&mut self, left: Left) {
         self.left_count += 1;
         self.has_failures |= left.is_failure;
@@ -125,7 +125,7 @@ impl Report {
         }
     }
 
-    /// Adds something that only the target has.
+    /// Adds an item that exists only in the target.
     pub fn add_surplus(&mut self, what: String, why: &str) {
         if self.names_max.is_none_or(|most| self.surplus.len() < most) {
             self.surplus.push(Left {
@@ -136,8 +136,8 @@ impl Report {
         }
     }
 
-    /// Adds those of the target's configs that the source does not have, such as one that was deleted there after an earlier
-    /// import.
+    /// Adds the target's configs that the source does not have, for example because they were deleted from the source
+    /// after an earlier import.
     pub fn add_surplus_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
         let unread: BTreeSet<_> = self.left.iter().map(|left| left.what.clone()).collect();
         for name in of_target {
@@ -148,17 +148,17 @@ impl Report {
         }
     }
 
-    /// What only the target has.
+    /// Items that exist only in the target.
     pub fn surplus(&self) -> &[Left] {
         &self.surplus
     }
 
-    /// The items that are named, with their results.
+    /// The listed items, with their results.
     pub fn items(&self) -> &[(String, Imported)] {
         &self.items
     }
 
-    /// What is not taken over.
+    /// The skipped items.
     pub fn left(&self) -> &[Left] {
         &self.left
     }
@@ -168,17 +168,17 @@ impl Report {
         self.counts.get(&outcome).map_or(0, |(count, _)| *count)
     }
 
-    /// Whether no item has a result yet.
+    /// Whether no result has been recorded yet.
     pub fn is_empty(&self) -> bool {
         self.counts.is_empty()
     }
 
-    /// Whether something exists in the target and differs, or cannot be stored.
+    /// Whether any item conflicts with one in the target or cannot be stored.
     pub fn has_obstacles(&self) -> bool {
         self.count(Outcome::Kept) + self.count(Outcome::Refused) > 0
     }
 
-    /// Whether something did not come along that could have.
+    /// Whether any importable item was not imported.
     pub fn is_incomplete(&self) -> bool {
         self.count(Outcome::Refused) > 0
             || self.broken_off.is_some()
@@ -186,7 +186,7 @@ impl Report {
             || self.differing.as_ref().is_some_and(|names| !names.is_empty())
     }
 
-    /// Compares the configs with those of the target, whose MD5s `there` knows.
+    /// Compares the configs with those of the target. `there` returns the MD5 of a config in the target.
     pub fn compare<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
@@ -204,7 +204,7 @@ impl Report {
         }
     }
 
-    /// Number of configs of which the target has a newer change.
+    /// Number of configs that have a newer change in the target.
     pub fn newer_configs(&self) -> usize {
         self.newer
             .iter()
@@ -212,7 +212,7 @@ impl Report {
             .count()
     }
 
-    /// The report for programs.
+    /// The report as JSON.
     pub fn json(&self, is_dry_run: bool) -> Value {
         let counts = Outcome::ALL.map(|outcome| (outcome, self.count(outcome)));
         let items = self
@@ -231,7 +231,7 @@ impl Report {
         })
     }
 
-    /// Number of everything that is not taken over.
+    /// Total number of skipped items.
     pub fn left_count(&self) -> usize {
         self.left_count
     }

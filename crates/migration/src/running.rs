@@ -1,4 +1,4 @@
-//! A running Nacos or r-nacos, read over its HTTP API.
+//! Reads a running Nacos or r-nacos server over its HTTP API.
 
 mod configs;
 mod services;
@@ -17,19 +17,19 @@ use domain::kinds::Copier;
 
 const UNLISTED_VARIANTS: &str = "tag gray versions, and beta versions without a stable version";
 
-/// Which server it is.
+/// The product that the source server runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Nacos 1, 2 or 3, or rnacos.
     Nacos,
-    /// r-nacos, whose API has fewer functions.
+    /// r-nacos, whose API has fewer features.
     RNacos,
 }
 
-/// Reads everything that is wanted and that the API tells.
+/// Reads all selected data that the API exposes.
 ///
 /// # Errors
-/// A refusal, or no answer.
+/// The server rejects the request or does not respond.
 pub async fn read(client: &mut Client, kind: Kind, wanted: &Wanted, out: &Sender<Found>) -> Result<()> {
     let about = match kind {
         Kind::Nacos => client.about().await?,
@@ -55,7 +55,7 @@ pub async fn read(client: &mut Client, kind: Kind, wanted: &Wanted, out: &Sender
     reader.unreadable(&about).await
 }
 
-/// Reads what a backup of rnacos does not hand over: settings of services, persistent instances, prompts and skills.
+/// Reads the data that an rnacos backup does not yield: service settings, persistent instances, prompts and skills.
 ///
 /// # Errors
 /// As [`read`].
@@ -83,7 +83,7 @@ struct Reader<'a> {
     client: &'a mut Client,
     kind: Kind,
     is_rnacos: bool,
-    /// Whether configs that the server decrypts are handed over in plain text.
+    /// Whether configs that the server decrypts are emitted as plaintext.
     decrypts: bool,
     out: &'a Sender<Found>,
 }
@@ -100,10 +100,11 @@ impl Reader<'_> {
         self.hand(Found::Notice(topic, Some(name.to_string()))).await
     }
 
-    /// Hands over the wanted namespaces that somebody has created. Returns their ids, and those of the others in use.
+    /// Emits the selected namespaces that were explicitly created. Returns their IDs and those of the implicit
+    /// namespaces in use.
     async fn namespaces(&mut self, wanted: &Wanted) -> Result<Vec<String>> {
         let mut created = self.client.described_namespaces().await?;
-        // r-nacos lists all that are in use.
+        // r-nacos lists every namespace that is in use.
         let mut uncreated = match self.kind {
             Kind::Nacos => self.client.uncreated_namespaces(&created).await?,
             Kind::RNacos => Default::default(),
@@ -179,7 +180,7 @@ impl Reader<'_> {
 
     async fn resource(&mut self, kind: resource::Kind, namespace: &str, name: &str) -> Result<()> {
         let mut versions = self.client.resource_versions(kind, namespace, name).await?;
-        // Each version is a draft at first in a Nacos, which has one draft at a time.
+        // In Nacos, each version starts as a draft, and only one draft can exist at a time.
         versions.sort_by_key(|copy| copy.state == resource::State::Draft);
         for mut copy in versions {
             copy.content = self.client.resource_content(&copy).await?;
@@ -188,7 +189,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Users with their roles and permissions. The server may not tell them, or not to everybody.
+    /// Reads users with their roles and permissions. The server may not expose them, or only to some users.
     async fn accounts(&mut self) -> Result<()> {
         for (list, what) in [
             (AccessList::Users, "users"),
@@ -222,7 +223,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Names what only rnacos has in a namespace. Import and export leave the same kinds behind.
+    /// Reports the rnacos-only data in a namespace as skipped. Import and export skip the same kinds.
     async fn left_behind(&mut self, namespace: &str) -> Result<()> {
         if self.is_rnacos {
             let id = item::default_as_public(namespace);
@@ -233,7 +234,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// What follows from the settings of the server.
+    /// Emits the notices that result from the server's settings.
     async fn notices(&self, about: &About) -> Result<()> {
         if about.has_logins || (about.release().0 == 1 && self.client.wants_logins().await?) {
             self.hand(Found::Notice(Topic::Logins, None)).await?;
@@ -300,12 +301,12 @@ impl Reader<'_> {
     }
 }
 
-/// Nacos 1 does not tell the kind of its database.
+/// Nacos 1 does not report its database type.
 fn may_have_mysql(about: &About) -> bool {
     ["", "mysql", "mariadb"].contains(&about.database.as_str())
 }
 
-/// A row of a list of users, roles or permissions.
+/// Converts a row of a list of users, roles or permissions.
 fn account(list: AccessList, row: &Value) -> Found {
     let text = |name: &str| {
         row.get(name)

@@ -1,4 +1,4 @@
-//! Reading a source from its beginning to its end.
+//! Error and callback types for reading an import source.
 
 use std::io;
 use std::path::Path;
@@ -8,38 +8,38 @@ use tokio::sync::mpsc::Sender;
 use crate::item::Found;
 use client::ClientError;
 
-/// Reason why a source could not be read to its end.
+/// Reason why a source could not be read completely.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
-    /// The file, folder or database is not what was expected, or is damaged.
+    /// The file, directory or database has an unexpected format or is corrupt.
     #[error("{0}")]
     Unreadable(String),
-    /// The server refused a request or did not answer.
+    /// The server rejected a request or did not respond.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// The receiver wants no more.
+    /// The receiver stopped the read.
     #[error("the operation was canceled")]
     Stopped,
 }
 
 impl SourceError {
-    /// An error of a file.
+    /// Returns a function that converts an I/O error on this file.
     pub(crate) fn file(path: &Path) -> impl Fn(io::Error) -> SourceError {
         let path = path.display().to_string();
         move |error| SourceError::Unreadable(format!("{path}: {error}"))
     }
 }
 
-/// Result of reading.
+/// Result of reading a source.
 pub type Result<T> = std::result::Result<T, SourceError>;
 
-/// Takes what a source holds, one after the other. It returns [`SourceError::Stopped`] to end the reading.
+/// Callback that receives the items of a source one by one. It returns [`SourceError::Stopped`] to stop reading.
 pub type Each<'a> = &'a mut dyn FnMut(Found) -> Result<()>;
 
-/// Runs a reader of files on a thread that may block.
+/// Runs a file reader on a blocking thread.
 ///
 /// # Errors
-/// Those of the reader.
+/// Returns the reader's error.
 pub async fn read_blocking(
     out: Sender<Found>,
     read: impl FnOnce(Each<'_>) -> Result<()> + Send + 'static,

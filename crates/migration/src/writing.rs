@@ -7,15 +7,15 @@ use http::Method;
 
 use crate::item::{Instance, Permission, Role, Service};
 
-/// Number of attempts to set a cluster. Nacos 1 knows a new service a moment after its answer.
+/// Number of attempts to update a cluster. In Nacos 1, a new service becomes visible only shortly after the response.
 const ATTEMPTS: u32 = 20;
-/// Pause between these attempts.
+/// Delay between attempts to update a cluster.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// Creates a service, or changes its settings. See [`set_clusters`] for those of its clusters.
 ///
 /// # Errors
-/// A refusal, or no answer.
+/// The server rejects the request or does not respond.
 pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -> Result<()> {
     let threshold = service.protect_threshold.to_string();
     let metadata = serde_json::json!(service.metadata).to_string();
@@ -35,7 +35,7 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
     if done.is_some() {
         return Ok(());
     }
-    // API v1 of Nacos 2 makes services for persistent instances only, at which no application could register.
+    // API v1 of Nacos 2 creates only persistent services, in which applications cannot register.
     if is_new && service.ephemeral {
         match client.old(verb.clone(), "/v2/ns/service", &params).await {
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
@@ -43,7 +43,7 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
                      after one has registered";
                 return Err(ClientError::Refused(why.to_owned()));
             }
-            // Nacos 1 has one kind of services.
+            // Nacos 1 has only one kind of service.
             Err(ClientError::NotFound(_)) => {}
             done => return done.map(drop),
         }
@@ -51,10 +51,10 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
     client.old(verb, "/v1/ns/service", &params).await.map(drop)
 }
 
-/// Writes the settings of the clusters of a service that exists.
+/// Writes the cluster settings of an existing service.
 ///
 /// # Errors
-/// A refusal, or no answer.
+/// The server rejects the request or does not respond.
 pub async fn set_clusters(client: &mut Client, service: &Service) -> Result<()> {
     for (name, cluster) in &service.clusters {
         let mut attempt = 1;
@@ -91,18 +91,19 @@ async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &Cl
     write(client, Method::PUT, paths, &params).await
 }
 
-/// Registers a persistent instance with all that is known of it.
+/// Registers a persistent instance with all its attributes.
 ///
 /// # Errors
-/// A refusal, or no answer.
+/// The server rejects the request or does not respond.
 pub async fn set_instance(client: &mut Client, it: &Instance) -> Result<()> {
     send_instance(client, Method::POST, it).await
 }
 
-/// Sets weight, state and metadata of an instance as an operator does. In Nacos 2 and 3 they win over each registration.
+/// Sets the weight, enabled state and metadata of an instance as operator overrides. In Nacos 2 and 3, these take
+/// precedence over every registration.
 ///
 /// # Errors
-/// A refusal, or no answer.
+/// The server rejects the request or does not respond.
 pub async fn override_instance(client: &mut Client, it: &Instance) -> Result<()> {
     send_instance(client, Method::PUT, it).await
 }
@@ -139,10 +140,10 @@ async fn send_instance(client: &mut Client, verb: Method, it: &Instance) -> Resu
     .await
 }
 
-/// Gives a role to a user.
+/// Assigns a role to a user.
 ///
 /// # Errors
-/// There is no such user; a refusal, or no answer.
+/// The user does not exist, or the server rejects the request or does not respond.
 pub async fn add_role(client: &mut Client, it: &Role) -> Result<()> {
     let params = [("role", it.role.as_str()), ("username", &it.user)];
     write(
@@ -157,10 +158,10 @@ pub async fn add_role(client: &mut Client, it: &Role) -> Result<()> {
     .await
 }
 
-/// Gives a permission to a role.
+/// Grants a permission to a role.
 ///
 /// # Errors
-/// There is no such role; a refusal, or no answer.
+/// The role does not exist, or the server rejects the request or does not respond.
 pub async fn add_permission(client: &mut Client, it: &Permission) -> Result<()> {
     let params = [
         ("role", it.role.as_str()),

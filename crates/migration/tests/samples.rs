@@ -1,4 +1,4 @@
-//! Files that real servers have made are read as what was stored there.
+//! Tests that files created by real servers are read back as the data that was stored.
 
 use watchdog as _;
 
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/migration");
 
-/// The folder in `rnacos-data-folder.tar.gz`.
+/// The directory inside `rnacos-data-folder.tar.gz`.
 const UNPACKED: &str = "r-data";
 
 fn unpack(archive: &Path, into: &Path) {
@@ -56,7 +56,7 @@ fn read(folder: &Path, name: &str, namespace: &str) -> Vec<Found> {
     found
 }
 
-/// A field of a config as the file must have it: what was stored, unless `differs` says something else.
+/// The expected value of a config field in the file: the stored value, unless `differs` overrides it.
 fn wanted(file: &Value, config: &Value, key: &str, field: &str) -> String {
     let own = file["differs"][key].get(field);
     own.unwrap_or(&config[field])
@@ -81,7 +81,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
     let attributes = &found.attributes;
     let kind = wanted(file, config, key, "type");
     if carries("type") && !kind.is_empty() {
-        // A type that follows from the data id may be left out.
+        // A type that can be inferred from the Data ID may be omitted.
         let found = attributes.stored(&found.name.name).kind;
         assert_eq!(found, ConfigType::from_name(&kind), "type of {key}");
     }
@@ -98,7 +98,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
         assert_eq!(*found, wanted, "{field} of {key}");
     }
     if carries("history") {
-        // The newest version is the config itself; the others stand in the change after them.
+        // The newest version is the config itself; each older one is stored in the next change.
         let contents = found.history.iter().skip(1).map(|change| change.content.as_str());
         let contents = contents.chain([found.content.as_str()]);
         let md5s: Vec<_> = contents
@@ -161,7 +161,7 @@ fn each_file_means_what_was_stored() {
         }
         let namespace = file["namespaces"][0].as_str().expect("an id");
         check_file(name, file, &expected, &read(folder.path(), name, namespace));
-        // A folder is packed for the way to another machine.
+        // A directory is archived for transfer to another machine.
         if name.ends_with(".tar.gz") {
             check_file(name, file, &expected, &read(folder.path(), UNPACKED, namespace));
         }
@@ -225,7 +225,7 @@ fn damaged_files_are_no_smaller_ones() {
             count += 1;
             Ok(())
         });
-        // A file that ends between two records cannot be told from a whole one.
+        // A file truncated between two records is indistinguishable from a complete one.
         assert!(read.is_err() || count > 0, "cut off after {end} bytes");
     }
     assert!(read_transfer(&b"PK"[..], &mut |_| Ok(())).is_err());
@@ -250,7 +250,7 @@ fn a_file_of_another_kind_is_named() {
         );
     }
 
-    // Archives that hold no data folder, two of them, and a part of one.
+    // Archives with no data directory, with two, and with an incomplete one.
     let tar = |arguments: &[&str]| {
         let mut command = Command::new("tar");
         let packed = command

@@ -1,10 +1,10 @@
-//! `domain::ai`: the life of prompts and skills, and what programs send of MCP servers and agents.
+//! `domain::ai`: the life cycle of prompts and skills, and client input for MCP servers and agents.
 //!
-//! * Whatever is done with a prompt or skill, there is one draft at most, no version occurs twice, the latest version is the
-//!   greatest online one, and labels name published versions. A refused change changes nothing. The contents that a change
-//!   stores and removes are those of the versions that come and go.
-//! * Any JSON can be given as a card or as the summary of a server. A completed card stays as it is when it is completed
-//!   again, so clients that compare cards see no change.
+//! * After any operations on a prompt or skill, there is at most one draft, no version occurs twice, the latest version
+//!   is the highest online one, and labels point to published versions. A rejected change has no effect. A change
+//!   stores and removes exactly the contents of the added and deleted versions.
+//! * Any JSON can be passed as a card or as a server summary. Completing a card is idempotent, so clients that compare
+//!   cards see no change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use domain::model::Md5;
 
 use crate::input::Input;
 
-/// Versions that compete with each other.
+/// Version strings that exercise the ordering rules.
 const VERSIONS: [&str; 6] = ["0.0.1", "1.0.0", "1.0.0-rc.1", "1.0.10", "1.0.9", "x"];
 
 /// Checks the guarantees of this module.
@@ -109,7 +109,7 @@ fn of_programs(object: &Object) {
     }
 }
 
-/// Cards of both forms, a summary, and the life of a prompt.
+/// Cards in both formats, a summary, and the life cycle of a prompt.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let old = br#"{"name":"a","version":"1","url":"http://a","preferredTransport":"JSONRPC","protocolVersion":"0.3.0",
         "additionalInterfaces":[{"url":"http://b","transport":"GRPC"}],"capabilities":{}}"#;

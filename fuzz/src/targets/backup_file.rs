@@ -1,9 +1,9 @@
-//! `storage::backup::BackupFile`: backup files, as an operator hands them to `rnacos restore` and `backup verify`.
+//! `storage::backup::BackupFile`: backup files that an operator passes to `rnacos restore` and `backup verify`.
 //!
-//! * For any bytes, opening and reading ends with rows or an error that names the file, and the memory stays within a
+//! * For any bytes, opening and reading yields rows or an error that names the file, and memory usage stays within a
 //!   small multiple of the input and the largest manifest.
-//! * An intact file returns its manifest and its rows. A damaged one (flipped bits, zeroed sectors, an early end,
-//!   additional bytes at its end) never reads as a whole file.
+//! * An intact file returns its manifest and its rows. A damaged one (flipped bits, zeroed sectors, truncation,
+//!   trailing bytes) is never read as valid.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::alloc::bounded;
 use crate::damage::Damage;
 use crate::input::Input;
 
-/// Memory allowed besides the input: a manifest of the maximum length, twice, and buffers.
+/// Memory allowed in addition to the input: twice a manifest of the maximum length, plus buffers.
 const OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
 
 /// Checks the guarantees of this module.
@@ -58,7 +58,7 @@ fn read(path: &Path) -> Option<(Vec<u8>, Vec<Row>)> {
     Some((file.manifest().to_vec(), rows))
 }
 
-/// Writes the format in docs/storage-format.md in the simplest way.
+/// A minimal writer for the format in docs/storage-format.md.
 fn write(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     let mut out = b"rnacosBK".to_vec();
     out.extend(1u32.to_le_bytes());
@@ -70,7 +70,7 @@ fn write(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     out
 }
 
-/// Intact files, and some with a wrong head.
+/// Intact files, and some with an invalid header.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let rows: Vec<Row> = (0..5).map(|n| (vec![1, n], vec![n; 30])).collect();
     let whole = write(b"{\"node\":1}", &rows);

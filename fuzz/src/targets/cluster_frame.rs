@@ -1,9 +1,9 @@
 //! `engine::cluster`: frames with raft messages between nodes.
 //!
 //! * Any bytes give an error, or a message that encodes to a frame with the same meaning.
-//! * A generated message is decoded unchanged, or refused if it contradicts itself: entries that are damaged or not
-//!   linked, or memberships whose voters are not members.
-//! * If bits of a frame are flipped or the frame is cut off, the decoded entries are still entries that were sent.
+//! * A generated message round-trips, or is rejected if it is inconsistent: entries that are damaged or not linked, or
+//!   memberships whose voters are not members.
+//! * If bits of a frame are flipped or the frame is truncated, the decoded entries are still entries that were sent.
 //! * The memory stays within the multiple of the input that protobuf needs for its smallest elements.
 
 use bytes::BytesMut;
@@ -18,7 +18,7 @@ use crate::messages::{Near, message};
 /// Maximum memory per byte of input; see [`super::command`].
 const EXPANSION_MAX: usize = 160;
 
-/// Size of the length in front of a frame.
+/// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
 /// Checks the guarantees of this module.
@@ -52,7 +52,7 @@ fn a_message(data: &[u8]) {
     }
 }
 
-/// Encodes a message as a frame without its length.
+/// Encodes a message as a frame without its length prefix.
 fn frame(message: &Message) -> Vec<u8> {
     let mut out = BytesMut::new();
     encode(message, &mut out).expect("a small message");
@@ -61,7 +61,7 @@ fn frame(message: &Message) -> Vec<u8> {
     out[LENGTH_BYTES..].to_vec()
 }
 
-/// True if the message does not contradict itself, as every message of a correct peer.
+/// True if the message is consistent, as every message from a correct peer is.
 fn is_sound(message: &Message) -> bool {
     match &message.body {
         Body::Append(append) => is_chained(append),

@@ -1,8 +1,8 @@
 //! `domain::state`: the commands in the log.
 //!
 //! * Any bytes give an error, or an envelope that encodes to the same meaning, except for its level, since a server
-//!   writes its own. All keys in it can be stored and are decoded unchanged.
-//! * A generated command is decoded unchanged.
+//!   writes its own. All keys in it can be stored and round-trip.
+//! * A generated command round-trips.
 //! * The memory stays within the multiple of the input that protobuf needs for its smallest elements.
 
 mod naming;
@@ -249,7 +249,7 @@ fn publish(input: &mut Input<'_>) -> Publish {
     }
 }
 
-/// A text; an empty one stands for none.
+/// Generates an optional string; an empty one becomes `None`.
 fn given(input: &mut Input<'_>) -> Option<String> {
     Some(input.text()).filter(|text| !text.is_empty())
 }

@@ -1,6 +1,6 @@
-//! `migration::r_nacos`: data folders, whose last entries may be damaged after a crash.
+//! `migration::r_nacos`: data directories, whose last entries may be damaged after a crash.
 //!
-//! Any bytes behind the head of a log give an error or items, and no panic.
+//! Any bytes after the header of a log give an error or items, and never a panic.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use migration::r_nacos::read_folder;
 
 use super::temp_dir;
 
-/// The file `index` of a node with the log 1 and no snapshot: eight bytes of head, then the message.
+/// The `index` file of a node with log 1 and no snapshot: an eight-byte header, then the message.
 const INDEX: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 4, 0x0a, 2, 8, 1];
 
 /// Checks the guarantees of this module.

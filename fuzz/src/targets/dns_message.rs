@@ -1,10 +1,10 @@
 //! `engine::zone`: any bytes at the DNS port, over UDP and TCP.
 //!
-//! * The message is dropped, or its answer is well-formed and repeats its id and its question.
-//! * An answer is never answered, and nothing offers recursion.
-//! * An answer over UDP fits into what the asker has offered. Once an address has used up its budget, it is at most three
-//!   times as large as the question.
-//! * The memory is limited, whatever the message claims to contain.
+//! * The message is dropped, or its response is well-formed and echoes its ID and question.
+//! * The server never responds to a response, and never offers recursion.
+//! * A UDP response fits into the size that the client advertised. Once an address has used up its budget, the response
+//!   is at most three times as large as the query.
+//! * Memory usage is bounded, regardless of what the message claims to contain.
 
 use std::cell::RefCell;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -21,13 +21,13 @@ use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 use crate::alloc::bounded;
 
 const ASKER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-/// Memory for one answer, including the first look at the widest service.
+/// Memory for one response, including the first lookup of the largest service.
 const MEMORY_BYTES_MAX: usize = 128 << 10;
 
 struct Site {
     zone: Zone,
     registry: Registry,
-    /// Budgets of which that of [`ASKER`] is used up.
+    /// Budgets in which the budget of [`ASKER`] is exhausted.
     spent: Budgets,
 }
 
@@ -75,7 +75,7 @@ fn answer(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Trans
     })
 }
 
-/// Reads an answer, and compares it with its question.
+/// Parses a response, and checks it against its query.
 fn read(question: &[u8], answer: &[u8]) -> Message {
     let decoder = &mut BinDecoder::new(question);
     let header = Header::read(decoder).expect("an answered message has a header");
@@ -104,7 +104,7 @@ impl Site {
             assert_eq!(done, Ok(()));
         }
         let (zone, mut spent) = (Zone::new("nacos", 5, Host::Address(ASKER)), Budgets::default());
-        // The answer to the second question exceeds the free size by one byte, so nothing of the budget is left.
+        // The response to the second query exceeds the free size by one byte, which exhausts the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = bytes(&question(name, kind));
             while answer(&zone, &mut registry, &message, udp(&mut spent)).len() > message.len() {}
@@ -127,7 +127,7 @@ fn bytes(message: &Message) -> Vec<u8> {
     message.to_vec().expect("a message")
 }
 
-/// Questions for each kind of name, and messages with further records.
+/// Queries for each kind of name, and messages with additional records.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut with_edns = question("wide.g.nacos.", RecordType::SRV);
     let mut edns = Edns::new();

@@ -5,8 +5,8 @@
 //! * If the generated code (prost) can parse a message and encode it again, the hand-written code reads the same type,
 //!   headers and body from the result, unless there are more than [`HEADERS_MAX`] headers. For unusual bytes the two
 //!   may differ: prost accepts a map with any wire type, the hand-written code skips it.
-//! * Any text gives an error, or a message that is written and read again unchanged, whatever type it is read as. The
-//!   memory stays within a multiple of the text's size.
+//! * Any text gives an error, or a message that round-trips, for every message type. Memory usage stays within a
+//!   multiple of the text's size.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -40,7 +40,7 @@ pub fn check(data: &[u8]) {
 
 fn stream(data: &[u8]) {
     // The limit is twice the received bytes, since the last chunk exists while it is copied to the message. Memory
-    // reserved for a message that has begun comes on top, but must not depend on the announced length.
+    // reserved for a partial message is added to that, but must not depend on the announced length.
     let bound = 3 * data.len() + (64 << 10) + SMALL;
     let (whole, end) = bounded("frames", bound, || cut(data, data.len().max(1)));
     let size = 1 + usize::from(data.len() as u8 % 7);
@@ -72,7 +72,7 @@ fn payload(data: &[u8]) {
     let bound = PAYLOAD_EXPANSION_MAX * data.len() + SMALL;
     let ours = bounded("a payload", bound, || Payload::decode(bytes));
     if let Ok(ours) = &ours {
-        // None of these functions may panic, whatever the message contains.
+        // None of these functions may panic, for any message.
         let headers = ours
             .headers()
             .filter(|(key, _)| ours.header(key).is_some())
@@ -100,9 +100,9 @@ fn payload(data: &[u8]) {
     assert_eq!(ours.json(), generated.body.unwrap_or_default().value);
 }
 
-/// Reads a text as each type of message.
+/// Parses a text as each message type.
 fn json(text: &[u8]) {
-    // A written message must be read unchanged. This is a macro because the two values borrow from different texts.
+    // A serialized message must round-trip. This is a macro because the two values borrow from different buffers.
     macro_rules! come_back {
         ($($name:ident)*) => {$(
             if let Some(message) = read::<$name<'_>>(text) {

@@ -1,10 +1,10 @@
 //! `storage::codec`: the records of the log, on disk and between nodes.
 //!
 //! * Any bytes give an error, or a record that encodes to exactly the bytes from which it was read. Both decoders
-//!   agree. A record that is cut off gives an error.
-//! * An encoded record is decoded unchanged, whatever bytes follow it.
-//! * Every flipped bit of a record is detected: by an error, or by a length that leaves bytes over, which every reader
-//!   refuses.
+//!   agree. A truncated record gives an error.
+//! * An encoded record round-trips, regardless of the bytes that follow it.
+//! * Every flipped bit of a record is detected: by an error, or by a length that leaves trailing bytes, which every
+//!   reader rejects.
 //! * Decoding takes no more memory than the size of the input.
 
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use storage::codec::{self, HEADER_BYTES};
 use crate::alloc::bounded;
 use crate::input::Input;
 
-/// Memory allowed besides the payload: the shared header of `Bytes`.
+/// Memory allowed in addition to the payload: the shared header of `Bytes`.
 const OVERHEAD_BYTES: usize = 128;
 
 /// Checks the guarantees of this module.
@@ -77,7 +77,7 @@ fn encoded(entry: &Entry) -> Vec<u8> {
     out
 }
 
-/// A record of each kind, and bytes that are nearly a record.
+/// A record of each kind, and bytes that are almost a valid record.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let record = |kind, payload: &'static [u8]| {
         let id = EntryId {

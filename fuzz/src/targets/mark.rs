@@ -43,7 +43,7 @@ fn any_bytes(data: &[u8]) {
     }
 }
 
-/// A second implementation of the rule which slot is used.
+/// An independent implementation of the slot selection rule.
 fn better(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), SlotError>) -> Slots {
     let one_bad = first.is_err() || second.is_err();
     let newest = [first, second]
@@ -61,7 +61,7 @@ fn better(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), Slo
     }
 }
 
-/// Checks a file as the log writer leaves it, after errors of the disk.
+/// Checks a file written by the log writer, after simulated disk errors.
 fn a_file(data: &[u8]) {
     let mut input = Input::new(data);
     let sequence = input.number().min(u64::MAX - 1);

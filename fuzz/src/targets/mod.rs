@@ -1,4 +1,4 @@
-//! The targets. Each module has its guarantees, the check, and inputs from which a search starts.
+//! The fuzz targets. Each module has its guarantees, the check, and seed inputs.
 
 pub mod ai_registry;
 pub mod backup_file;
@@ -19,7 +19,7 @@ pub mod snapshot_stream;
 pub mod transfer_file;
 pub mod wal_recovery;
 
-/// Uses a file system in memory if possible, since the test concerns the contents and not the disk.
+/// Uses an in-memory file system if possible, since the tests check the contents and not the disk.
 fn temp_dir() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
@@ -29,11 +29,11 @@ fn temp_dir() -> tempfile::TempDir {
 /// A fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
-    /// Name of the target, of its module, of its program and of the folder with its corpus.
+    /// Name of the target, its module, its binary and its corpus directory.
     pub name: &'static str,
     /// Checks the guarantees for any bytes, and panics if one is violated.
     pub check: fn(&[u8]),
-    /// Inputs with names that reach the interesting parts of the code. A search starts from them.
+    /// Named seed inputs that reach the interesting parts of the code.
     pub seeds: fn() -> Vec<(String, Vec<u8>)>,
     /// Number of mutations in a replay. They take a second or two in a debug build.
     pub rounds: u64,
@@ -86,7 +86,7 @@ targets! {
 mod tests {
     use super::*;
 
-    /// The corpus must stay small, so that people can still review it.
+    /// The corpus must stay small enough to review.
     #[test]
     fn the_corpus_is_small_and_holds_every_seed() {
         let mut bytes = 0;

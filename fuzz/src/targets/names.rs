@@ -1,10 +1,10 @@
-//! `domain::model` and `domain::config`: names and texts from clients, as far as they are checked outside the private
-//! adapters of `http`.
+//! `domain::model` and `domain::config`: names and strings from clients, as far as they are validated outside the
+//! private adapters of `http`.
 //!
-//! * An accepted name has only characters that Nacos allows, is not too long, and can be stored under a key of its own.
-//!   It is never a path: it has no separator and no control character.
-//! * Keys, MD5s and namespaces are read unchanged from their text. Accepted gray rules select clients by the documented
-//!   comparison and nothing else.
+//! * An accepted name has only characters that Nacos allows, is not too long, and can be stored under a unique key. It
+//!   is never a path: it has no separator and no control character.
+//! * Keys, MD5s and namespaces round-trip through their text form. Accepted gray rules select clients only by the
+//!   documented comparison.
 
 use domain::config::{Client, GrayRule, RuleKind};
 use domain::model::validate::{self, Attributes};
@@ -132,7 +132,7 @@ fn md5(data: &[u8], text: &str) {
     }
 }
 
-/// Names that are allowed, have the maximum length, or try to be something else.
+/// Valid names, names of the maximum length, and malicious names.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let texts = |texts: &[&str], rest: &str| {
         let mut out = Vec::new();

@@ -1,14 +1,14 @@
-//! `raft::Raft`: a single node that gets any inputs in any order. Its disk and state machine are simulated, and its
-//! peers may send anything.
+//! `raft::Raft`: a single node that receives arbitrary inputs in any order. Its disk and state machine are simulated,
+//! and its peers may send anything.
 //!
 //! * No message causes a panic, and neither does a restart with the data on the disk.
-//! * Term and commit index never fall while the node runs; applied <= committed <= last, and durable <= last.
-//! * Entries that are given out to be applied are contiguous and already on disk. Each is given out once per run.
+//! * Term and commit index never decrease while the node runs; applied <= committed <= last, and durable <= last.
+//! * Entries that are emitted for applying are contiguous and already on disk. Each is emitted once per run.
 //! * The node promises nothing that a crash would undo. A vote, the term in which the node leads, and acknowledged
 //!   entries are on disk before a message reports them. There is one vote per term, also after restarts.
-//! * Writes have rising tokens and match the log to which they belong. Every reader gets exactly one answer.
+//! * Writes have increasing tokens and match the log to which they belong. Every read gets exactly one response.
 //!
-//! The simulator in `raft/tests/sim` checks the guarantees of whole clusters with correct peers.
+//! The simulator in `raft/tests/sim` checks the guarantees of entire clusters with correct peers.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -53,7 +53,7 @@ pub fn check(data: &[u8]) {
 #[derive(Clone, Debug, Default)]
 struct Disk {
     log: Near,
-    /// Membership in force at the base.
+    /// The membership in effect at the log base.
     configuration: Configuration,
     hard: HardState,
     suspicion: Option<Boot>,
@@ -65,7 +65,7 @@ impl Disk {
         Index(self.log.last())
     }
 
-    /// Carries out a write. The fields are applied in the order that the contract of [`Persist`] demands.
+    /// Performs a write. The fields are applied in the order that the contract of [`Persist`] requires.
     fn write(&mut self, persist: &Persist, boot: Boot) {
         if let Some(chunk) = persist.chunk.as_ref().filter(|chunk| chunk.last) {
             self.snapshot = Some(chunk.meta.clone());
@@ -143,7 +143,7 @@ impl Disk {
         }
     }
 
-    /// True if the log writer would end the process instead of writing entries with another chain of checksums. Only
+    /// True if the log writer would abort the process instead of writing entries with a different checksum chain. Only
     /// a faulty leader can cause this, and only if entries are replaced whose predecessor is no longer in memory. In
     /// all other cases the core drops such entries itself.
     fn refuses(&self, persist: &Persist) -> bool {
@@ -173,7 +173,7 @@ impl Disk {
         at_base.into_iter().chain(later).collect()
     }
 
-    /// The data that a start finds. An install that was interrupted has been completed by `storage`.
+    /// The data recovered at startup. An interrupted snapshot install has been completed by `storage`.
     fn recovered(&self, applied: Index) -> Recovered {
         let base = self.log.base;
         let last = self.log.point(self.log.last()).expect("the end of the log");
@@ -208,23 +208,23 @@ struct Node {
     boot: u64,
     /// The data that would survive a crash now.
     disk: Disk,
-    /// The data after all writes that were given out.
+    /// The data after all issued writes, as in the page cache.
     page: Disk,
-    /// Writes that were given out and are not confirmed yet.
+    /// Writes that were issued and are not confirmed yet.
     queue: VecDeque<Persist>,
     token: Token,
     loads: VecDeque<Load>,
-    /// Last index that was given out to be applied, and last index that was applied.
+    /// Last index that was emitted for applying, and last index that was applied.
     given: Index,
     applied: Index,
     making: Option<Index>,
     installing: Option<SnapshotMeta>,
-    /// Readers without an answer.
+    /// Reads that have no response yet.
     readers: BTreeSet<ReadId>,
     next_id: u64,
     /// The node for which this node has voted in each term, according to its messages.
     votes: BTreeMap<Term, NodeId>,
-    /// Status after the last turn.
+    /// Status after the last step.
     status: Status,
 }
 
@@ -351,7 +351,7 @@ impl Node {
         self.raft.step(Step::Applied(self.applied));
     }
 
-    /// Answers a read from the disk: correctly, with "gone", or with entries that are not from the log.
+    /// Completes a disk read: correctly, with "gone", or with entries that are not from the log.
     fn load(&mut self, input: &mut Input<'_>) {
         if self.loads.is_empty() {
             return;
@@ -481,9 +481,9 @@ impl Node {
         self.status = self.raft.status();
     }
 
-    // --- what must hold -------------------------------------------------------------------------
+    // --- invariants -----------------------------------------------------------------------------
 
-    /// Takes the effects of a turn, checks them, and stores them.
+    /// Takes the effects of a step, checks them, and stores them.
     fn turn(&mut self) {
         let effects = self.raft.take_effects();
         if effects
@@ -571,8 +571,8 @@ impl Node {
         self.status = now;
     }
 
-    /// Checks that the statements of a message are on disk when it is sent. `is_cut` means that the same write has
-    /// removed entries. Then an acknowledgement in it may refer to an entry that the leader has replaced meanwhile.
+    /// Checks that everything a message reports is on disk when it is sent. `is_cut` means that the same write has
+    /// truncated the log. An acknowledgement in it may then refer to an entry that the leader has since replaced.
     fn expect_true(&mut self, to: NodeId, message: &Message, is_cut: bool) {
         assert!(to != ME, "a message to itself");
         assert!(message.sender.id == ME && message.sender.boot == Boot(self.boot));
@@ -647,8 +647,8 @@ fn config(input: &mut Input<'_>) -> Config {
     }
 }
 
-/// Initial states: a founder, a member of three, a joint membership, and a node without any data; healthy or suspect,
-/// with a log that starts at the beginning or later.
+/// Initial states: a bootstrap node, a member of a three-node cluster, a joint membership, and a node without any data;
+/// healthy or suspect, with a log that starts at the beginning or later.
 fn disk(choice: u8) -> Disk {
     let mut disk = Disk {
         suspicion: (choice & 0x30 == 0x30).then_some(Boot(1)),

@@ -2,7 +2,7 @@
 //!
 //! * For any bytes the scan agrees with a simple reader of the documented format (below) about which batches are
 //!   intact. An intact part is also intact by itself. Zeros after it change nothing. The scan allocates nothing.
-//! * From a damaged journal (flipped bits, zeroed sectors, an early end) the scan returns a prefix of what was written,
+//! * From a damaged journal (flipped bits, zeroed sectors, truncation) the scan returns a prefix of what was written,
 //!   and never other data. If an intact batch follows the damage, the scan reports this. That distinguishes damage from
 //!   an incomplete write.
 
@@ -73,7 +73,7 @@ fn owned(item: &Item<'_>) -> Operation {
     )
 }
 
-/// Reads the format in storage/src/journal.rs in the simplest way. Returns the number of batches, bytes and
+/// A minimal reference reader for the format in storage/src/journal.rs. Returns the number of batches, bytes and
 /// operations.
 fn plainly(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     let (mut batches, mut end, mut operations) = (0, 0, Vec::new());

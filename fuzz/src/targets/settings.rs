@@ -1,6 +1,6 @@
 //! `engine::settings`: settings files with any content.
 //!
-//! * The file is accepted, or an error lists every mistake and names the lines that cannot be read.
+//! * The file is accepted, or an error lists every problem and names the lines that cannot be parsed.
 //! * The result depends only on the text.
 //! * `--print-settings` does not print secrets.
 
@@ -46,7 +46,7 @@ fn expect_no_secret(text: &str, found: &Loaded) {
     }
 }
 
-/// Files of every form, and with every kind of mistake.
+/// Files in every format, and with every kind of error.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let seeds = [
         ("seed-plain", "RNACOS_HTTP_PORT=8850\nRNACOS_DATA_DIR=/tmp/x\n"),

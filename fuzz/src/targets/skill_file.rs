@@ -1,8 +1,8 @@
-//! `domain::ai::skill`: files of skills, as anybody may upload them.
+//! `domain::ai::skill`: untrusted skill uploads.
 //!
-//! * For any bytes, unpacking ends with files or an error. The files are within the limits and lie inside of their folder,
-//!   and the memory stays near the limit for all files together.
-//! * A skill that is stored comes back with the same files, and packing it again gives the same bytes.
+//! * For any bytes, unpacking yields files or an error. The files are within the limits and inside their directory, and
+//!   memory usage stays near the total size limit.
+//! * A stored skill round-trips with the same files, and packing it again gives the same bytes.
 
 use domain::ai::skill::{self, FILES_MAX, File, Files, MAIN, Skill, UNPACKED_MAX};
 
@@ -10,7 +10,7 @@ use crate::alloc::bounded;
 use crate::damage::Damage;
 use crate::input::Input;
 
-/// Memory allowed besides the input: all files, and a vector that grows by doubling.
+/// Memory allowed in addition to the input: all files, and a vector that grows by doubling.
 const UNPACKING_BYTES: usize = 3 * UNPACKED_MAX;
 
 /// Checks the guarantees of this module.
@@ -45,7 +45,7 @@ fn unpack(packed: &[u8]) -> Option<Files> {
     Some(files)
 }
 
-/// A skill with a head as people write it, and other files.
+/// Generates a skill with typical front matter, and other files.
 fn files(input: &mut Input<'_>) -> Files {
     let mut files = Files::new();
     let head = input.text();
@@ -57,12 +57,12 @@ fn files(input: &mut Input<'_>) -> Files {
     files
 }
 
-/// Writes a zip file in the simplest way, without compression.
+/// A minimal zip writer, without compression.
 fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let (mut out, mut index) = (Vec::new(), Vec::new());
     for (path, content) in files {
         let size = (content.len() as u32).to_le_bytes();
-        // Version 2.0, no flags, not compressed, from the first day that the format knows.
+        // Version 2.0, no flags, not compressed, with the earliest date that the format supports.
         let mut head = vec![20, 0, 0, 0, 0, 0, 0, 0, 0x21, 0];
         head.extend(crc32fast::hash(content).to_le_bytes());
         head.extend([size, size].concat());
@@ -93,7 +93,7 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     out
 }
 
-/// A skill, files that lead out of their folder, and damaged ones.
+/// A valid skill, archives with path traversal, and damaged archives.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let main = (
         "tidy/SKILL.md",

@@ -3,8 +3,7 @@
 //! * For any bytes the rows have strictly ascending keys, nothing is returned after an error, and the memory stays
 //!   within a small multiple of the input.
 //! * An intact file returns its applied point, its membership and its rows. A damaged one (flipped bits, zeroed
-//!   sectors, an early end, additional bytes at its end) returns a prefix of its rows and then an error, never a
-//!   regular end.
+//!   sectors, truncation, trailing bytes) returns a prefix of its rows and then an error, never a regular end.
 
 use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member, NodeId, Term};
 use storage::snapshot::SnapshotStream;
@@ -13,7 +12,7 @@ use crate::alloc::bounded;
 use crate::damage::Damage;
 use crate::input::Input;
 
-/// Memory allowed besides the input: the membership and the current block are copied once.
+/// Memory allowed in addition to the input: the membership and the current block are copied once.
 const OVERHEAD_BYTES: usize = 16 << 10;
 
 pub(super) type Row = (Vec<u8>, Vec<u8>);
@@ -118,7 +117,7 @@ pub(super) fn membership(voters: u64) -> Configuration {
     }
 }
 
-/// Writes the format in docs/storage-format.md in the simplest way.
+/// A minimal writer for the format in docs/storage-format.md.
 pub(super) fn write(
     point: LogBase,
     configuration: &Configuration,
@@ -201,7 +200,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    /// The simple writer above uses the real format: a file written by `storage` gives the same result.
+    /// The minimal writer above uses the real format: a file written by `storage` gives the same result.
     #[test]
     fn the_plain_writer_writes_what_storage_writes() {
         let dir = tempfile::tempdir().expect("a folder");

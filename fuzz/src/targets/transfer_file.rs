@@ -1,7 +1,7 @@
-//! `migration::r_nacos`: transfer files, which anybody can hand to an administrator.
+//! `migration::r_nacos`: transfer files, which may come from an untrusted source.
 //!
-//! * Any bytes give an error, or items that are the same after a way through JSON, as they go to the server.
-//! * The memory stays within a multiple of the input, whatever lengths it declares.
+//! * Any bytes give an error, or items that round-trip through JSON, the form in which they are sent to the server.
+//! * Memory usage stays within a multiple of the input, regardless of the declared lengths.
 
 use migration::item::{Found, Item};
 use migration::r_nacos::{MAGIC, read_transfer};

@@ -1,14 +1,14 @@
-//! `storage::Folder::start`: a real data folder with any damage, opened twice.
+//! `storage::Folder::start`: a real data directory with arbitrary damage, opened twice.
 //!
-//! * The folder is opened, or refused with an explanation. Nothing panics.
+//! * The directory is opened, or rejected with an explanation. Nothing panics.
 //! * The log and the rows after opening are a prefix of what was written, and never other data.
 //! * If the node is healthy (not suspect), everything up to the mark exists, no intact batch was dropped, and term and
 //!   vote are those that were written last.
-//! * A suspicion or a refusal remains after the next start. A healthy folder stays healthy.
+//! * A suspect or rejected directory stays so after the next start. A healthy directory stays healthy.
 //!
-//! The folders have the data of a member of three nodes: after a crash (the mark is far behind), after a regular stop
-//! (the mark is at the end), and with a snapshot and a log that was cut. They are created once by the real storage.
-//! An input selects files and the damage to them.
+//! The directories contain the data of a member of a three-node cluster: after a crash (the mark is far behind), after
+//! a clean shutdown (the mark is at the end), and with a snapshot and a compacted log. They are created once by the
+//! real storage. An input selects files and the damage to them.
 
 use std::fs::{self, File};
 use std::panic;
@@ -27,11 +27,11 @@ use crate::messages::{incarnation, membership};
 const CLUSTER: ClusterId = ClusterId(0xc1);
 const ROWS: Table = Table(1);
 
-/// Number of batches in a folder, and of entries in a batch.
+/// Number of batches in a directory, and of entries in a batch.
 const BATCHES: u64 = 4;
 const BATCH_ENTRIES: u64 = 3;
 
-/// Maximum number of errors in one folder.
+/// Maximum number of errors in one directory.
 const DAMAGES_MAX: usize = 3;
 
 /// Checks the guarantees of this module.
@@ -55,7 +55,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Result of opening a folder.
+/// Result of opening a directory.
 #[derive(Debug, PartialEq)]
 enum Outcome {
     Healthy { last: Index },
@@ -63,7 +63,7 @@ enum Outcome {
     Refused,
 }
 
-/// A file of a folder: its name, its bytes without the zeros at its end, and its length.
+/// A file in a data directory: its name, its bytes without trailing zeros, and its length.
 #[derive(Clone, Debug)]
 struct Content {
     name: PathBuf,
@@ -71,12 +71,12 @@ struct Content {
     length: u64,
 }
 
-/// A data folder, and what was written into it.
+/// A data directory, and the data that was written to it.
 struct Image {
-    /// All folders below the root, including empty ones, which fjall needs.
+    /// All directories below the root, including empty ones, which fjall needs.
     folders: Vec<PathBuf>,
     files: Vec<Content>,
-    /// Entries from index 1 on.
+    /// Entries starting at index 1.
     entries: Vec<Entry>,
     /// Position of each batch in the journal, and its last index.
     batches: Vec<(usize, usize, Index)>,
@@ -89,7 +89,7 @@ struct Image {
     mark: Mark,
 }
 
-// --- what must hold -------------------------------------------------------------------------------
+// --- invariants -----------------------------------------------------------------------------------
 
 impl Image {
     fn damaged(&self, input: &mut Input<'_>) -> Vec<Content> {
@@ -179,8 +179,8 @@ impl Image {
         self.entries.get(usize::try_from(index.0.checked_sub(1)?).ok()?)
     }
 
-    /// Checks that the state belongs to its applied point: it must have the rows of all entries up to that point, and
-    /// no others.
+    /// Checks that the state matches its applied point: it must have the rows of all entries up to that point, and no
+    /// others.
     fn expect_rows(&self, opened: &Opened) {
         let applied = opened.tables.applied().id.index;
         assert!(applied <= self.applied, "applied {applied} of {}", self.applied);
@@ -223,7 +223,7 @@ fn content<'a>(files: &'a [Content], name: &str) -> &'a [u8] {
     file.map_or(&[], |file| &file.bytes)
 }
 
-// --- the folders ----------------------------------------------------------------------------------
+// --- data directories -----------------------------------------------------------------------------
 
 fn images() -> &'static [Image] {
     static IMAGES: OnceLock<Vec<Image>> = OnceLock::new();
@@ -274,8 +274,8 @@ impl Writer {
     }
 }
 
-/// Creates a folder. `is_closed`: the writer was stopped regularly, so the mark is at the end. `is_cut`: a snapshot
-/// was made halfway, and the log starts after it.
+/// Creates a data directory. `is_closed`: the writer was shut down cleanly, so the mark is at the end. `is_cut`: a
+/// snapshot was taken halfway, and the log starts after it.
 fn make(is_closed: bool, is_cut: bool) -> Image {
     let dir = super::temp_dir();
     let mut folder = Folder::open(dir.path()).expect("a folder");
@@ -384,7 +384,7 @@ fn apply(tables: &storage::Tables, entries: &[Entry], applied: Index) {
     tables.sync().expect("synced");
 }
 
-/// Reports sufficient disk space, whatever the disk of the machine has.
+/// Options that report sufficient disk space, regardless of the actual disk.
 fn options() -> Options {
     let volume = Volume {
         free_bytes: 1 << 40,
@@ -405,7 +405,7 @@ fn newest_journal(database: &Path) -> PathBuf {
     journals.max().expect("a journal")
 }
 
-/// Returns the content without the zeros at its end.
+/// Returns the content without trailing zeros.
 fn trimmed(path: &Path) -> Vec<u8> {
     let mut bytes = fs::read(path).expect("readable");
     let end = bytes
@@ -417,7 +417,7 @@ fn trimmed(path: &Path) -> Vec<u8> {
     bytes
 }
 
-/// Lists the folders below `root` and their files, without the lock file.
+/// Lists the directories below `root` and their files, without the lock file.
 fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<Content>) {
     let (mut folders, mut files) = (Vec::new(), Vec::new());
     let mut unread = vec![root.to_owned()];
@@ -442,7 +442,7 @@ fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<Content>) {
 }
 
 impl Image {
-    /// Creates the folder with these files.
+    /// Creates the directory with these files.
     fn write(&self, root: &Path, files: &[Content]) {
         for folder in &self.folders {
             fs::create_dir_all(root.join(folder)).expect("created");
@@ -457,8 +457,8 @@ impl Image {
 }
 
 /// fjall panics on some kinds of damage. `storage` catches these panics and converts them to errors, but libFuzzer's
-/// hook would end the process. So the hook ignores panics that begin in third-party code. If nobody catches such a
-/// panic, the run still fails.
+/// hook would abort the process. So the hook ignores panics that originate in third-party code. If such a panic is not
+/// caught, the run still fails.
 fn quiet_third_parties() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -497,7 +497,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    /// A check that accepts every refusal would never fail. So undamaged folders must be opened.
+    /// A check that accepts every rejection would never fail. So undamaged directories must open.
     #[test]
     fn an_undamaged_folder_is_healthy_and_whole() {
         for image in images() {
@@ -511,7 +511,7 @@ mod tests {
         }
     }
 
-    /// A member heals from most damage, so random inputs seldom lead to a refusal.
+    /// A member recovers from most damage, so random inputs rarely lead to a rejection.
     #[test]
     fn a_folder_without_format_file_and_mark_is_refused() {
         for image in images() {

@@ -1,35 +1,35 @@
 //! Checks whether the history of a register is linearizable.
 //!
-//! This is the search of Wing and Gong (Testing and verifying concurrent objects, 1993) with the improvement of Lowe
-//! (Testing for linearizability, 2017). It goes through the events in order, and tries each invoked operation as the
-//! next to take effect. If an operation returns before it was placed in the order, the search goes back to an earlier
-//! choice. It remembers each pair (set of placed operations, state), so that none is examined twice.
+//! This is the algorithm of Wing and Gong (Testing and verifying concurrent objects, 1993) with the optimization of
+//! Lowe (Testing for linearizability, 2017). It iterates over the events in order, and tries each invoked operation as
+//! the next to take effect. If an operation returns before it is linearized, the search backtracks. It caches each pair
+//! (set of linearized operations, state), so that none is visited twice.
 //!
 //! An operation with an unknown outcome may take effect at any time after its invocation, or never. Such operations
-//! make the search expensive. So a first attempt leaves out unknown writes whose value was never read. That can make
-//! a correct history look wrong, but never a wrong one correct. If the first attempt fails, a second one includes all
-//! operations.
+//! make the search expensive, so the first pass omits unknown writes whose value was never read. This can reject a
+//! valid history, but never accepts an invalid one. If the first pass fails, a second pass includes all operations.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::history::{ABSENT, Action, Answer, Operation};
 
-/// Maximum number of remembered pairs (placed operations, state) per register, of about 100 bytes each. Beyond it the
-/// register counts as undecided, and the run as void.
+/// Maximum number of cached (linearized operations, state) pairs per register, about 100 bytes each. Above this limit
+/// the register is undecided and the run is inconclusive.
 const CONFIGURATIONS_MAX: usize = 3_000_000;
 
-/// Result of the check of a register.
+/// Result of checking a register.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Finding {
-    /// Some order of the operations explains all answers.
+    /// Some order of the operations is consistent with all responses.
     Linearizable,
-    /// No order explains all answers. The text names the operation that could not be placed in the longest attempt.
+    /// No order is consistent with all responses. The message names the operation that could not be linearized in the
+    /// longest attempt.
     Violation(String),
     /// Too many operations with unknown outcomes overlap.
     Undecided,
 }
 
-/// Checks each register of a history on its own. This is sufficient, since linearizability is a local property
+/// Checks each register of a history independently. This is sufficient, since linearizability is a local property
 /// (Herlihy and Wing 1990).
 #[must_use]
 pub fn check(operations: &[Operation]) -> BTreeMap<u32, Finding> {
@@ -66,7 +66,7 @@ pub fn check_register(operations: &[&Operation]) -> Finding {
     }
 }
 
-/// Refused operations had no effect, and a read without an answer gives no information.
+/// Rejected operations had no effect, and a read without a response gives no information.
 fn says_something(operation: &Operation) -> bool {
     match operation.answer {
         Answer::Refused => false,
@@ -84,7 +84,8 @@ fn observed(operation: &Operation) -> Option<u32> {
     }
 }
 
-/// Value of the register after this operation; `None` if its answer is impossible for the present `value`.
+/// Returns the value of the register after this operation, or `None` if its response is impossible for the current
+/// `value`.
 fn apply(operation: &Operation, value: u32) -> Option<u32> {
     match (operation.action, operation.answer) {
         (Action::Read, Answer::Value(read)) => (read == value).then_some(value),
@@ -96,21 +97,21 @@ fn apply(operation: &Operation, value: u32) -> Option<u32> {
     }
 }
 
-/// State of the register after the operations placed so far.
+/// State of the register after the operations linearized so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct State {
     value: u32,
-    /// True if the operation placed last has an unknown outcome. Then the next one must depend on its effect.
+    /// True if the last linearized operation has an unknown outcome. The next operation must then depend on its effect.
     to_be_seen: bool,
 }
 
 impl State {
-    /// State after this operation. Returns `None` if it cannot be the next one, or need not be considered as such.
+    /// Returns the state after this operation, or `None` if the operation cannot come next or can be pruned.
     ///
-    /// An unknown operation may never have happened. Placing it is useful only if it changes the value and the next
-    /// operation depends on that. If a write follows that ignores the old value, the same order without the unknown
-    /// operation explains as much. Without this rule each unknown outcome would double the search; with it, dozens
-    /// are affordable.
+    /// An unknown operation may never have happened. Linearizing it is useful only if it changes the value and the next
+    /// operation depends on that change. If a blind write follows, the same order without the unknown operation is
+    /// equally valid. Without this rule each unknown outcome would double the search space; with it, dozens are
+    /// affordable.
     fn after(self, operation: &Operation) -> Option<Self> {
         let blind = matches!(operation.action, Action::Write(_) | Action::Delete);
         if self.to_be_seen && blind {
@@ -128,7 +129,7 @@ impl State {
     }
 }
 
-/// Operations placed so far, as bit sets.
+/// Operations linearized so far, as bit sets.
 #[derive(Debug)]
 struct Placed {
     known: Vec<u64>,
@@ -155,17 +156,17 @@ impl Placed {
     }
 }
 
-/// Pairs of placed operations and state that were already examined.
+/// Cache of the (linearized operations, state) pairs that were already visited.
 #[derive(Debug, Default)]
 struct Remembered {
-    /// For each set of known operations and state: the sets of unknown operations that were placed to reach it.
+    /// For each set of known operations and state: the sets of unknown operations that were linearized to reach it.
     spent: HashMap<(Vec<u64>, State), Vec<Vec<u64>>>,
     count: usize,
 }
 
 impl Remembered {
-    /// Remembers a pair. Returns false if it need not be examined: the same known operations and state were already
-    /// reached with a subset of these unknown operations, and from there at least as much is possible.
+    /// Caches a pair. Returns false if it can be pruned: the same known operations and state were already reached with
+    /// a subset of these unknown operations, which allows at least the same continuations.
     fn insert(&mut self, placed: &Placed, state: State) -> bool {
         let spent = self.spent.entry((placed.known.clone(), state)).or_default();
         let covers = |less: &Vec<u64>| {
@@ -189,18 +190,18 @@ struct HistoryEvent {
     returns: bool,
 }
 
-/// The search. Events whose operations are not placed yet form a doubly linked list of positions in `events`.
-/// Position 0 is the head of the list.
+/// State of the search. Events of operations that are not yet linearized form a doubly linked list of indexes into
+/// `events`. Index 0 is the list head.
 struct Search<'a> {
     operations: &'a [&'a Operation],
     events: Vec<HistoryEvent>,
     next: Vec<usize>,
     previous: Vec<usize>,
-    /// Position of each operation's return; 0 if it has none.
+    /// Index of each operation's return event; 0 if it has none.
     return_of: Vec<usize>,
     /// For each delete with an unknown outcome, the one that was invoked before it.
     delete_before: Vec<Option<usize>>,
-    /// Number of operations with a known outcome that are not placed yet.
+    /// Number of operations with a known outcome that are not yet linearized.
     required: usize,
 }
 
@@ -250,7 +251,7 @@ impl<'a> Search<'a> {
                 delete_before[event.operation] = last_delete.replace(event.operation);
             }
         }
-        // The list is a ring: the head follows the last event.
+        // The list is circular: the head follows the last event.
         let next = (0..count).map(|place| (place + 1) % count).collect();
         let previous = (0..count).map(|place| (place + count - 1) % count).collect();
         Self {
@@ -297,7 +298,7 @@ impl<'a> Search<'a> {
                 at = self.next[at];
                 continue;
             }
-            // This operation has returned, so it must have taken effect, but it is not placed. The last choice was
+            // This operation has returned, so it must have taken effect, but it is not linearized. The last choice was
             // wrong.
             if taken.len() >= deepest {
                 (deepest, stuck) = (taken.len(), operation);
@@ -316,10 +317,10 @@ impl<'a> Search<'a> {
         Finding::Linearizable
     }
 
-    /// Undoes the last choice. Returns the position from which to look for another one, and the state at that point.
+    /// Undoes the last choice. Returns the position at which the search resumes, and the state at that point.
     ///
-    /// The choice of a read is undone together with the one before it. A read changes nothing, so if it fits at one
-    /// point, placing it later cannot lead to further results.
+    /// A read is undone together with the preceding choice. A read changes nothing, so if it is valid at one point,
+    /// linearizing it later cannot yield additional results.
     fn take_back(&mut self, taken: &mut Vec<(usize, State)>, placed: &mut Placed) -> Option<(usize, State)> {
         loop {
             let (place, before) = taken.pop()?;
@@ -332,8 +333,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Deletes with unknown outcomes have the same effect, and stay possible once they are invoked. So it is
-    /// sufficient to try them in the order of their invocation.
+    /// Deletes with unknown outcomes all have the same effect, and remain possible once invoked. It is therefore
+    /// sufficient to try them in invocation order.
     fn is_its_turn(&self, operation: usize, placed: &Placed) -> bool {
         self.delete_before[operation]
             .is_none_or(|before| placed.unknown[before / 64] & (1 << (before % 64)) != 0)
@@ -349,7 +350,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Reverses the last [`Self::lift`] that was not reversed yet.
+    /// Reverts the most recent [`Self::lift`] that is still in effect.
     fn unlift(&mut self, place: usize) {
         let back = self.return_of[self.events[place].operation];
         if back != 0 {

@@ -19,16 +19,16 @@ const REGISTERS: usize = 5;
 /// length of a register's history.
 const LIFE: (u64, u64) = (100, 300);
 
-/// Pause of a client between two operations, ms.
+/// Delay between two operations of a client, in milliseconds.
 const PAUSE: (u64, u64) = (2, 30);
 
 /// Probability, in percent, that a client uses the same register again.
 const SAME_REGISTER: u64 = 40;
 
-/// Pause after a refused operation, so that a client does not connect to a stopped node in a busy loop.
+/// Delay after a rejected operation, so that a client does not reconnect to a stopped node in a busy loop.
 const REFUSED_PAUSE: Duration = Duration::from_millis(50);
 
-/// Kinds of clients. They are assigned in turn.
+/// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy)]
 enum Habit {
     /// Always uses the same node, with a timeout of one second.
@@ -52,19 +52,19 @@ impl Habit {
     }
 }
 
-/// Data id of a register.
+/// Returns the Data ID of a register.
 #[must_use]
 pub fn data_id(key: u32) -> String {
     format!("register.{key}")
 }
 
-/// Content for a value. It has the length of a short text, so that its MD5 is not that of a single number.
+/// Encodes a value as config content. The content is a short text, so that its MD5 is not that of a bare number.
 #[must_use]
 pub fn content(value: u32) -> String {
     format!("value {value} of a chaos run")
 }
 
-/// Value of a content; `None` if no client of this run has written it.
+/// Decodes the value from config content. Returns `None` if no client of this run wrote the content.
 #[must_use]
 pub fn value(content: &str) -> Option<u32> {
     content
@@ -83,7 +83,7 @@ pub struct Registers {
 
 #[derive(Debug)]
 struct Slots {
-    /// Number of each register, and how many operations it will still get.
+    /// The number of each register, and its remaining operation count.
     current: Vec<(u32, u64)>,
     next: u32,
     dice: Dice,
@@ -170,7 +170,7 @@ impl Clients {
         Self { stop, tasks }
     }
 
-    /// Waits until each client has finished its present operation.
+    /// Waits until each client has finished its current operation.
     pub async fn stop(self) {
         self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
@@ -241,7 +241,7 @@ impl OneClient {
         let answer = match action {
             Action::Read => match client.get(&id, true).await {
                 Outcome::Done(None) => Answer::Value(ABSENT),
-                // A content that no client has written becomes a value that no write explains.
+                // Content that no client wrote maps to a value that matches no write.
                 Outcome::Done(Some(found)) => Answer::Value(value(&found).unwrap_or(u32::MAX)),
                 Outcome::Refused(_) | Outcome::Unknown(_) => Answer::Unknown,
             },
@@ -276,7 +276,7 @@ impl OneClient {
         answer
     }
 
-    /// Converts the outcome of a write. `true` means that it was carried out.
+    /// Converts the outcome of a write. `true` means that it was applied.
     fn written(&self, outcome: Outcome<bool>) -> Answer {
         match outcome {
             Outcome::Done(true) => Answer::Applied,

@@ -1,12 +1,13 @@
-//! Cuts links on machines that do not allow network namespaces, with a TCP proxy in front of each node's gRPC port.
+//! Simulates partitions with a TCP proxy in front of each node's gRPC port, for machines that do not allow network
+//! namespaces.
 //!
 //! Each node advertises the address of its proxy, so all messages from peers pass through it. The proxy learns from
 //! the kernel which node has connected: it finds the inode of the connecting socket in `/proc/net/tcp`, and the
 //! process that has this socket open in `/proc/<pid>/fd`.
 //!
-//! If a direction is cut, the proxy keeps its data and forwards it after healing, like TCP over a broken link, unless
-//! a node has closed the connection meanwhile. Unlike with a broken link, new connections can still be made, but
-//! carry no data.
+//! While a direction is cut, the proxy buffers its data and forwards it after healing, like TCP over a broken link,
+//! unless a node has closed the connection in the meantime. Unlike on a broken link, new connections can still be
+//! established, but carry no data.
 
 use std::collections::HashSet;
 use std::io;
@@ -24,7 +25,7 @@ use tokio::time::sleep;
 
 use crate::node::Spec;
 
-/// Maximum number of bytes forwarded at once.
+/// Maximum number of bytes forwarded per chunk.
 const PIECE_BYTES: usize = 64 << 10;
 
 /// The proxies of all nodes.
@@ -36,9 +37,9 @@ pub struct Cutter {
 
 #[derive(Debug)]
 struct Shared {
-    /// Directions that are cut at present.
+    /// Directions that are currently cut.
     cut: watch::Sender<HashSet<(usize, usize)>>,
-    /// Process id of each node, by position.
+    /// PID of each node, by index.
     pids: Mutex<Vec<Option<u32>>>,
 }
 
@@ -73,7 +74,7 @@ impl Cutter {
         });
     }
 
-    /// Updates the process ids of the nodes.
+    /// Updates the PIDs of the nodes.
     pub fn know(&self, pids: &[Option<u32>]) {
         *self.shared.pids.lock().unwrap_or_else(PoisonError::into_inner) = pids.to_vec();
     }

@@ -1,4 +1,4 @@
-//! The disks of a chaos run: an image file per node, whose power can be cut and whose free space can be taken away.
+//! The disks of a chaos run: one image file per node, used to simulate power failures and full disks.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,8 +8,8 @@ use crate::cluster::Cluster;
 use crate::disk::Disk;
 use crate::node::Spec;
 
-/// Time that servers keep running after their disk has failed, before they are killed. It is long enough for a server
-/// that ignores failed syncs to acknowledge a write.
+/// How long servers keep running after their disk has failed, before they are killed. This is long enough for a server
+/// that ignores fsync errors to acknowledge a write.
 const ON_A_DEAD_DISK: Duration = Duration::from_millis(200);
 
 /// One disk per node, if disks can be mounted.
@@ -21,7 +21,8 @@ pub struct Disks {
 }
 
 impl Disks {
-    /// Mounts a disk per node below `directory`, and places the data folders there. This needs root and loop devices.
+    /// Mounts one disk per node under `directory`, and puts the data directories on them. Requires root and loop
+    /// devices.
     pub fn mount(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Self> {
         let mut disks = Vec::new();
         for place in 1..=specs.len() {
@@ -42,8 +43,8 @@ impl Disks {
         !self.off.contains(&place)
     }
 
-    /// Cuts the power of these nodes: their processes end, and data that was not synced is lost. Either the processes
-    /// are killed first, or the disks fail while the processes run.
+    /// Cuts the power to these nodes: their processes exit, and unsynced data is lost. Either the processes are killed
+    /// first, or the disks fail while the processes are running.
     pub async fn cut(
         &mut self,
         cluster: &mut Cluster,
@@ -79,7 +80,7 @@ impl Disks {
         Ok(())
     }
 
-    /// Fills the disks of those of these nodes that have power, until only this many bytes are free.
+    /// Fills the disks of these nodes until only `left_bytes` are free. Skips disks that have no power.
     pub fn fill(&self, places: &[usize], left_bytes: u64) -> anyhow::Result<()> {
         places
             .iter()

@@ -1,4 +1,4 @@
-//! The faults, and the order in which they occur for a seed.
+//! Fault types, and their seeded order.
 
 use std::collections::BTreeSet;
 
@@ -9,16 +9,16 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Group {
-    /// kill -9 of the leader, of one, of all; SIGTERM.
+    /// SIGKILL the leader, one node or all nodes; SIGTERM a node.
     Kill,
-    /// SIGSTOP and SIGCONT of the leader or of one.
+    /// SIGSTOP and SIGCONT the leader or one node.
     Pause,
-    /// Cut links: all links of a node, those in one direction, or a single one. With five nodes also a minority and a
-    /// majority, and a ring in which each node reaches a different majority.
+    /// Cut all links of a node, its links in one direction, or a single link. With five nodes, also split into a
+    /// minority and a majority, and form a ring in which each node reaches a different majority.
     Partition,
-    /// Power cuts of the leader, of one, of all: what was not synced is gone (root and loop devices).
+    /// Cut the power to the leader, one node or all nodes, losing unsynced data (requires root and loop devices).
     Power,
-    /// Disks nearly full, of the leader, of all (root and loop devices).
+    /// Nearly fill the disk of the leader or of all nodes (requires root and loop devices).
     Disk,
 }
 
@@ -42,15 +42,16 @@ pub(super) enum Fault {
     Terminate,
     PauseLeader,
     PauseOne,
-    /// The leader is cut off from all others.
+    /// The leader is isolated from all other nodes.
     IsolateLeader,
     IsolateOne,
-    /// Messages of the leader are lost, but it receives those of the others.
+    /// Outgoing messages of the leader are dropped; incoming messages arrive.
     MuteLeader,
     MuteOne,
-    /// The leader receives nothing, but the others receive its messages.
+    /// Incoming messages of the leader are dropped; outgoing messages arrive.
     DeafLeader,
-    /// A follower receives nothing. Writes that it forwards are carried out, but it does not learn the outcome.
+    /// Incoming messages of a follower are dropped. Writes that it forwards are applied, but it does not receive the
+    /// result.
     DeafOne,
     /// The link between the leader and a follower is cut in both directions. A third node still reaches both.
     OneLink,
@@ -107,7 +108,7 @@ const FAULTS: [Row; 20] = [
     (Fault::FillLeader, Group::Disk, "fill the leader's disk", 1),
 ];
 
-/// The faults that are still to come. Each pass has every fault once, in random order.
+/// The remaining faults. Each pass contains every fault once, in random order.
 #[derive(Debug)]
 pub(super) struct Passes {
     groups: BTreeSet<Group>,

@@ -1,4 +1,4 @@
-//! The operations of the clients and the faults of the servers, in a common order.
+//! The history of a run: client operations and injected faults, on one timeline.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -19,9 +19,9 @@ pub enum Action {
     Write(u32),
     /// Remove.
     Delete,
-    /// Publish if the register holds `expected`.
+    /// Publish if the register's value is `expected`.
     Cas {
-        /// The MD5 of this value is sent as the expected one.
+        /// The MD5 of this value is sent as the expected MD5.
         expected: u32,
         /// Value to be published.
         new: u32,
@@ -34,31 +34,31 @@ pub enum Action {
 pub enum Answer {
     /// Value returned by a read.
     Value(u32),
-    /// The write, delete or compare-and-set was carried out.
+    /// The write, delete or compare-and-set was applied.
     Applied,
     /// The compare-and-set found another value.
     Mismatch,
-    /// The operation may have been carried out at any time after its invocation.
+    /// The operation may have been applied at any time after its invocation.
     Unknown,
-    /// The operation was certainly not carried out.
+    /// The operation was definitely not applied.
     Refused,
 }
 
-/// A point in time: its position in the order of all such points, and the time since the start.
+/// A timestamp, consisting of a sequence number and the time since the start of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Moment {
-    /// Unique position in the order. Two points taken by one process are ordered as they happened.
+    /// Unique sequence number. Timestamps taken by one process are in real-time order.
     pub order: u64,
-    /// µs since the start of the run.
+    /// Microseconds since the start of the run.
     pub micros: u64,
 }
 
 /// An operation on a register, with its outcome.
 #[derive(Debug, Clone, Serialize)]
 pub struct Operation {
-    /// Number of the client.
+    /// Index of the client.
     pub client: usize,
-    /// Position of the node that got the request.
+    /// Index of the node that received the request.
     pub node: usize,
     /// Number of the register.
     pub key: u32,
@@ -66,18 +66,18 @@ pub struct Operation {
     pub action: Action,
     /// When the request was sent. The operation cannot have taken effect before.
     pub invoked: Moment,
-    /// When the answer arrived or the client stopped waiting. Unless the outcome is unknown, the operation cannot
-    /// have taken effect later.
+    /// When the response arrived or the client timed out. Unless the outcome is unknown, the operation cannot have
+    /// taken effect later.
     pub returned: Moment,
     /// Outcome.
     pub answer: Answer,
 }
 
-/// What is unavailable during a fault. Nodes are given by position.
+/// A component that is unavailable during a fault. Nodes are identified by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Broken {
-    /// The node does not run, or was asked to stop.
+    /// The node is not running, or is shutting down.
     Dead(usize),
     /// The process of the node is paused.
     Paused(usize),
@@ -90,11 +90,11 @@ pub enum Broken {
 pub struct FaultSpan {
     /// Name of the fault and of the affected node.
     pub name: String,
-    /// What was unavailable.
+    /// The components that were unavailable.
     pub broken: Vec<Broken>,
-    /// Beginning, in µs since the start of the run.
+    /// Start time, in microseconds since the start of the run.
     pub from: u64,
-    /// End, in µs since the start of the run.
+    /// End time, in microseconds since the start of the run.
     pub to: u64,
 }
 
@@ -129,17 +129,17 @@ impl History {
         }
     }
 
-    /// When the run began. All times count from here.
+    /// Start of the run. All times are relative to it.
     #[must_use]
     pub fn begun(&self) -> Instant {
         self.start
     }
 
-    /// Returns the present point in time.
+    /// Returns the current timestamp.
     ///
-    /// IMPORTANT: take it *before* a request is sent, and again *after* its answer was read. Only then does "A
-    /// returned before B was invoked" in this order imply the same in real time, and only that may be used by the
-    /// checker.
+    /// IMPORTANT: call this *before* sending a request, and again *after* reading its response. Only then does "A
+    /// returned before B was invoked" in the history imply the same in real time, which is the only ordering that the
+    /// checker may use.
     pub fn now(&self) -> Moment {
         let order = self.order.fetch_add(1, Ordering::SeqCst);
         Moment {
@@ -148,7 +148,7 @@ impl History {
         }
     }
 
-    /// µs since the start.
+    /// Microseconds since the start of the run.
     #[must_use]
     pub fn micros(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
@@ -169,7 +169,7 @@ impl History {
             .push(operation);
     }
 
-    /// Number of reads with an answer and of writes that were carried out.
+    /// Number of successful reads and writes.
     #[must_use]
     pub fn successes(&self) -> usize {
         self.counts.successes.load(Ordering::Relaxed)
@@ -181,13 +181,13 @@ impl History {
         self.counts.compared.load(Ordering::Relaxed)
     }
 
-    /// Number of writes that were refused because a disk was nearly full.
+    /// Number of writes that were rejected because a disk was nearly full.
     #[must_use]
     pub fn refused_for_space(&self) -> usize {
         self.counts.refused_for_space.load(Ordering::Relaxed)
     }
 
-    /// Counts a write that was refused for lack of disk space.
+    /// Counts a write that was rejected because of low disk space.
     pub fn note_refused_for_space(&self) {
         self.counts.refused_for_space.fetch_add(1, Ordering::Relaxed);
     }

@@ -1,4 +1,4 @@
-//! Evaluates a run: checks the history, and decides whether enough happened for the run to count.
+//! Evaluates a run: checks the history, and whether there was enough activity for a conclusive result.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use super::nemesis::Nemesis;
 use crate::ledger::{Ledger, Said};
 use crate::verdict::Report;
 
-/// Minimum number of successful operations per second of the planned duration. Below it the run is void.
+/// Minimum number of successful operations per second of the planned duration. With fewer, the run is inconclusive.
 const SUCCESSES_PER_SECOND: usize = 20;
 
-/// Counts that decide whether a run is void. Any machine reaches the required numbers at some time; on a slow one the
-/// run takes longer.
+/// Activity counters that determine whether a run is conclusive. Any machine eventually reaches the required counts; on
+/// a slow one the run takes longer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Counts {
     successes: usize,
@@ -32,14 +32,14 @@ impl Counts {
         }
     }
 
-    /// True if enough has happened for a run of this planned duration.
+    /// Returns true if there was enough activity for a run of this planned duration.
     pub(super) fn suffice(self, duration: Duration) -> bool {
         let mut report = Report::new("enough");
         self.judge(duration, &mut report);
         report.exit_code() == 0
     }
 
-    /// Marks the run as void if too little happened.
+    /// Marks the run as inconclusive if there was too little activity.
     pub(super) fn judge(self, duration: Duration, report: &mut Report) {
         let Self {
             successes,
@@ -62,7 +62,7 @@ impl Counts {
     }
 }
 
-/// Marks the run as void if a requested fault did not happen or had no effect.
+/// Marks the run as inconclusive if a requested fault did not occur or had no effect.
 pub(super) fn faults(nemesis: &Nemesis, history: &History, leader_changes: u64, report: &mut Report) {
     report.figure("faults", format!("{:?}", nemesis.done()));
     report.figure(

@@ -1,15 +1,15 @@
-//! Long-poll listeners on the registers of a chaos run, and the checks of what they receive.
+//! Long-poll listeners on the registers of a chaos run, and checks of their notifications.
 //!
-//! Before a node reports a change, it catches up with all writes that were visible anywhere when the poll began
-//! (nacos-protocol.md, "Long polls"). So a listener that is told of a change and then reads the content on the same
-//! connection makes a *linearizable read* that began with the poll. Its result must not be older than any write
-//! acknowledged before the poll, or than anything that this listener has read from any node. The read is recorded as
-//! such, and the checker of the registers evaluates it.
+//! Before a node reports a change, it catches up with all writes that were visible on any node when the poll began
+//! (nacos-protocol.md, "Long polls"). A listener that is notified of a change and then reads the content on the same
+//! connection therefore performs a *linearizable read* that began with the poll. The result must not be older than any
+//! write acknowledged before the poll, or than any value that this listener has read from any node. The read is
+//! recorded as linearizable, and the register checker verifies it.
 //!
-//! A read on another connection is not recorded. The node may have restarted meanwhile, so nothing is promised.
+//! A read on another connection is not recorded. The node may have restarted in between, so there is no guarantee.
 //!
-//! Two further checks: a listener that is told of a change must read a new content. And after healing, every listener
-//! must learn the last content of every register before its poll would time out.
+//! There are two additional checks. A listener that is notified of a change must read new content. After healing, every
+//! listener must receive the final content of every register before its poll would time out.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -33,7 +33,8 @@ const PER_NODE: usize = 1;
 /// Time for which the server may hold a poll, the same as in SDKs.
 const HOLD: Duration = Duration::from_millis(29_500);
 
-/// Timeout of a listener: the duration of a poll, and time for a node that is paused or slow at its end.
+/// Request timeout of a listener: the poll duration, plus a margin for a node that is paused or slow when the poll
+/// expires.
 const PATIENCE: Duration = Duration::from_secs(45);
 
 /// Pause after a poll that reported a change. Registers change all the time, and the servers also need time for other
@@ -43,14 +44,14 @@ const PAUSE_MS: (u64, u64) = (30, 100);
 /// Pause after a failed poll.
 const FAILED_PAUSE: Duration = Duration::from_millis(100);
 
-/// The values that a listener has, and the errors that it has found.
+/// The values that a listener has cached, and the errors that it has found.
 #[derive(Debug, Default)]
 struct Notes {
     has: BTreeMap<u32, u32>,
     wrong: Vec<String>,
 }
 
-/// The running listeners. They end when this is dropped.
+/// The running listeners. Dropping this value stops them.
 #[derive(Debug)]
 pub struct Listeners {
     tasks: Vec<JoinHandle<()>>,
@@ -60,7 +61,7 @@ pub struct Listeners {
 
 struct Listener {
     number: usize,
-    /// Position of the only node that it uses; `None` if it uses all nodes.
+    /// Index of the only node that the listener uses; `None` if it uses all nodes.
     bound: Option<usize>,
     clients: Vec<Client>,
     dice: Dice,
@@ -71,7 +72,7 @@ struct Listener {
 }
 
 impl Listeners {
-    /// Starts the listeners. In the history they are clients with the numbers from `first` on.
+    /// Starts the listeners. They appear in the history as clients numbered from `first`.
     #[must_use]
     pub fn start(
         first: usize,
@@ -135,7 +136,7 @@ impl Listeners {
     }
 }
 
-/// The first register whose last value a listener does not have, and the value that it has.
+/// Returns the first register whose final value the listener is missing, and the value that it has instead.
 fn lacks(notes: &Mutex<Notes>, last: &BTreeMap<u32, u32>) -> Option<(u32, Option<u32>)> {
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
     last.iter()
@@ -161,7 +162,7 @@ impl Listener {
         }
     }
 
-    /// Sends one poll, and reads each register that the answer names. Returns false if the poll failed.
+    /// Sends one poll, and reads each register listed in the response. Returns false if the poll failed.
     async fn poll(&mut self, node: usize) -> bool {
         let has: Vec<(String, Option<String>)> = {
             let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -204,8 +205,8 @@ impl Listener {
             return;
         }
         self.told.fetch_add(1, Ordering::Relaxed);
-        // Values are unique, so the same one again is an error. A register that does not exist may have been created
-        // and deleted again meanwhile.
+        // Values are unique, so reading the same value again is an error. An absent register may have been created and
+        // deleted again in between.
         if had == Some(found) && found != ABSENT {
             self.complain(format!(
                 "was notified by node {} of a change to register {key}, but its value is still {found}",

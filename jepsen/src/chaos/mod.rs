@@ -45,9 +45,9 @@ const CLIENTS: usize = 12;
 /// Number of clients that write to the ledger, and writes per second of each.
 const LEDGER: (usize, f64) = (3, 20.0);
 
-/// Write timeout of the servers that is longer than most faults. With it the first attempt of a write may take effect
-/// seconds before the last one arrives, with other writes between them, and must still be applied only once. It is
-/// slightly shorter than the timeout of patient clients.
+/// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
+/// seconds before the last retry arrives, with other writes in between, and the write must still be applied only once.
+/// It is slightly shorter than the longest client timeout.
 pub const LONG_WRITE_TIMEOUT: Duration = Duration::from_millis(7500);
 
 /// Parameters of a run.
@@ -55,26 +55,25 @@ pub const LONG_WRITE_TIMEOUT: Duration = Duration::from_millis(7500);
 pub struct Plan {
     /// Seed of all random choices: faults, times, registers and operations.
     pub seed: u64,
-    /// Duration of the part with faults. It is extended if the machine is too slow for the required number of
-    /// operations.
+    /// Duration of the fault phase. It is extended if the machine is too slow for the required number of operations.
     pub duration: Duration,
     /// Number of nodes.
     pub nodes: usize,
     /// Groups of faults that must happen; `None` for all that are possible on this machine.
     pub faults: Option<Vec<Group>>,
-    /// Method to cut links.
+    /// How partitions are simulated.
     pub network: Kind,
-    /// Time for which servers retry a write. `None` means their default for an even seed, and [`LONG_WRITE_TIMEOUT`]
-    /// for an odd one.
+    /// How long servers retry a write. `None` means the server default for an even seed, and [`LONG_WRITE_TIMEOUT`] for
+    /// an odd one.
     pub write_timeout: Option<Duration>,
-    /// Further environment variables of the servers.
+    /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
     /// Timeouts.
     pub limits: Limits,
 }
 
-/// Timeouts for steps that the servers must complete eventually. They are not promises to users. Other scenarios
-/// measure those, on machines without other load.
+/// Timeouts for steps that the servers must complete eventually. They are not guarantees to users; other scenarios
+/// measure those on otherwise idle machines.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// From the start of a node until it accepts writes.
@@ -82,12 +81,12 @@ pub struct Limits {
     /// From the end of the last fault until the nodes agree on a leader and a state. The same time applies again
     /// until each register is written and read.
     pub heal: Duration,
-    /// From the last write until all listeners know it. This must be shorter than a poll; otherwise a listener that
-    /// was not told would find the change with its next poll.
+    /// From the last write until all listeners have received it. This must be shorter than a poll; otherwise a listener
+    /// that missed the notification would find the change with its next poll.
     pub listeners: Duration,
-    /// From SIGTERM to the end of the process.
+    /// From SIGTERM until the process exits.
     pub terminates: Duration,
-    /// Maximum time by which a run is extended if too little has happened.
+    /// Maximum extension of a run with too little activity.
     pub prolonged: Duration,
 }
 
@@ -104,7 +103,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Multiplies the defaults for a slow machine, except that for the listeners, which has an upper bound.
+    /// Scales the default timeouts for a slow machine, except for the listener timeout, which has an upper bound.
     #[must_use]
     pub fn times(patience: u32) -> Self {
         let usual = Self::default();
@@ -124,7 +123,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     report.figure("seed", plan.seed);
     fs::create_dir_all(directory)?;
     fs::create_dir_all(output)?;
-    // This order of declaration ensures that processes end before their disks are unmounted.
+    // The declaration order ensures that processes exit before their disks are unmounted.
     let (mut disks, faults, mut network, mut cluster) = set_up(server, directory, plan, &mut report).await?;
 
     let history = Arc::new(History::begin());
@@ -234,8 +233,8 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
     }
 }
 
-/// Like [`Cluster::form`], but reports each process to the network as soon as it runs, since a joining node connects
-/// to others at once.
+/// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
+/// connects to its peers immediately.
 pub(crate) async fn form(specs: Vec<Spec>, network: &Network, limits: Limits) -> anyhow::Result<Cluster> {
     let mut cluster = Cluster {
         nodes: specs.into_iter().map(Node::new).collect(),
@@ -271,8 +270,8 @@ fn last_value(key: u32) -> u32 {
     u32::MAX - 1 - key
 }
 
-/// After healing: reads and writes each register until both succeed. All attempts are recorded, so the checker
-/// evaluates them, too. Then all nodes must return the same values for local reads. Returns the last values.
+/// After healing, reads and writes each register until both succeed. All attempts are recorded, so the checker verifies
+/// them too. All nodes must then return the same values for local reads. Returns the final values.
 async fn last_words(
     cluster: &Cluster,
     registers: &Registers,
@@ -317,7 +316,7 @@ async fn last_words(
     last
 }
 
-/// Repeats an operation until it succeeds. Each attempt is recorded as an operation of its own.
+/// Retries an operation until it succeeds. Each attempt is recorded as a separate operation.
 async fn until_done(
     client: &mut Client,
     node: usize,

@@ -1,4 +1,4 @@
-//! Causes the faults: decides when each one begins, carries it out, and ends it.
+//! The nemesis: schedules, injects and heals faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,23 +14,23 @@ use crate::cluster::Cluster;
 use crate::node::Node;
 use crate::verdict::tell;
 
-/// Time from the beginning of one fault to that of the next, ms.
+/// Interval between the starts of two faults, in milliseconds.
 const GAP_MS: (u64, u64) = (1500, 4500);
 
-/// Duration of a fault, ms. It can be longer than the time to the next one, so faults overlap.
+/// Duration of a fault, in milliseconds. It can exceed the interval between faults, so faults overlap.
 const LASTS_MS: (u64, u64) = (800, 5000);
 
-/// Additional duration of a nearly full disk, ms, since servers check the free space only at intervals.
+/// Additional duration of a disk-full fault, in milliseconds, since servers check the free space only periodically.
 const FULL_LASTS_MS: u64 = 1500;
 
 /// Free space on a nearly full disk: one value below the reserve (a tenth of the disk), one below a quarter of the
 /// reserve.
 const LEFT_BYTES: [u64; 2] = [100 << 20, 24 << 20];
 
-/// Time without faults at the beginning, so that data exists that can be lost.
+/// Initial period without faults, so that there is data to lose.
 const LEAD_IN: Duration = Duration::from_secs(2);
 
-/// The parts that faults affect, and the history that records them.
+/// The components that faults affect, and the history that records the faults.
 #[derive(Debug)]
 pub struct Ground<'a> {
     /// The servers.
@@ -41,16 +41,15 @@ pub struct Ground<'a> {
     pub disks: &'a mut Disks,
     /// History in which faults are recorded.
     pub history: &'a History,
-    /// Maximum time from SIGTERM to the end of a node, including the transfer of leadership.
+    /// Maximum time from SIGTERM until a node exits, including the leadership transfer.
     pub terminates: Duration,
 }
 
-/// How a fault is ended.
+/// The action that heals a fault.
 #[derive(Debug)]
 enum Undo {
     Start(Vec<usize>),
-    /// The node was asked to stop while it had this process id. That process must end, and then the node is started
-    /// again.
+    /// The node was sent SIGTERM while it had this PID. That process must exit, and then the node is restarted.
     StartAfterEnd(usize, Option<u32>),
     Resume(usize),
     Heal(Vec<(usize, usize)>),
@@ -59,7 +58,8 @@ enum Undo {
 }
 
 impl Undo {
-    /// What is unavailable during the fault. A nearly full disk makes nothing unavailable for other nodes.
+    /// Returns the components that are unavailable during the fault. A nearly full disk makes nothing unavailable to
+    /// other nodes.
     fn broken(&self) -> Vec<Broken> {
         match self {
             Self::Start(places) | Self::PowerOn(places) => {
@@ -77,13 +77,13 @@ impl Undo {
 #[derive(Debug)]
 struct Active {
     name: String,
-    /// Beginning, in µs since the start of the history.
+    /// Start time, in microseconds since the start of the history.
     from: u64,
     until: Instant,
     undo: Undo,
 }
 
-/// Causes faults, chosen by a seed.
+/// Injects faults chosen by a seed.
 #[derive(Debug)]
 pub struct Nemesis {
     dice: Dice,
@@ -108,7 +108,8 @@ impl Nemesis {
         }
     }
 
-    /// Requested groups that did not happen. A full disk counts only if a write was refused because of it.
+    /// Returns the requested groups that have not occurred. A full disk counts only if it caused a write to be
+    /// rejected.
     #[must_use]
     pub fn missing(&self, history: &History) -> Vec<Group> {
         let happened = |group: &Group| {
@@ -127,8 +128,8 @@ impl Nemesis {
         &self.done
     }
 
-    /// Causes faults until `end`. If a requested group has not happened by then, this goes on until `latest` at most,
-    /// so that a slow machine makes the run longer instead of void. Then ends all faults.
+    /// Injects faults until `end`. If a requested group has not occurred by then, continues until `latest` at most, so
+    /// that a slow machine makes the run longer instead of inconclusive. Then heals all faults.
     pub async fn rage(
         &mut self,
         ground: &mut Ground<'_>,
@@ -220,7 +221,7 @@ impl Nemesis {
                     let node = &mut ground.cluster.nodes[place];
                     // Another fault may have killed the process meanwhile, and the node may have been started again.
                     if node.runs() && node.pid() == pid {
-                        // Another fault may also have paused the process. A paused process cannot end.
+                        // Another fault may also have paused the process. A paused process cannot exit.
                         node.resume()?;
                         let ended = node.wait_for_end(ground.terminates).await?;
                         let (id, seconds) = (place + 1, ground.terminates.as_secs());
@@ -252,7 +253,8 @@ impl Nemesis {
     }
 }
 
-/// Starts those of these nodes that do not run. A node whose disk has no power is started when the power is restored.
+/// Starts each of these nodes that is not running. A node whose disk has no power is started when the power is
+/// restored.
 fn start(ground: &mut Ground<'_>, places: &[usize]) -> anyhow::Result<()> {
     for place in places {
         let node = &mut ground.cluster.nodes[*place];

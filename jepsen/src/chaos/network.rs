@@ -1,12 +1,11 @@
 //! Links between nodes that can be cut in each direction separately, by one of two methods.
 //!
-//! *Namespaces*: each node has a network namespace and an address of its own on a bridge. A link is cut with a
-//! permanent neighbour entry that has an unused hardware address. So packets are sent and get lost, as with a broken
-//! switch, and no packet filter is needed. The whole run takes place inside a network namespace (created by `unshare`
-//! as root, or with `-Ur` as any user). So the machine's own network is never changed, and everything disappears when
-//! the harness ends.
+//! *Namespaces*: each node has its own network namespace and its own address on a bridge. A link is cut with a
+//! permanent neighbour (ARP) entry for an unused MAC address. Packets are sent and lost, as with a broken switch, and
+//! no packet filter is needed. The entire run takes place inside a network namespace (created by `unshare` as root, or
+//! with `-Ur` as any user), so the host network is never changed, and everything is cleaned up when the harness exits.
 //!
-//! *Cutter*: a TCP proxy per node, for machines that do not allow namespaces; see [`super::cutter`].
+//! *Proxy*: a TCP proxy per node, for machines that do not allow namespaces; see [`super::cutter`].
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -30,13 +29,13 @@ const INSIDE: &str = "JEPSEN_INSIDE_NAMESPACE";
 /// there.
 const TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
 
-/// An unused hardware address.
+/// An unused MAC address.
 const NOBODY: &str = "02:00:00:00:00:01";
 
-/// Method to cut links.
+/// How partitions are simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Kind {
-    /// Namespaces if they may be made here, else the cutter.
+    /// Use network namespaces if they can be created, otherwise TCP proxies.
     Auto,
     /// Network namespaces on a bridge.
     Namespaces,
@@ -55,14 +54,14 @@ pub struct Network {
 #[derive(Debug)]
 enum Links {
     Namespaces {
-        /// A sleeping process per node that keeps its namespace in existence.
+        /// A sleeping process per node that keeps its namespace alive.
         holders: Vec<Child>,
     },
     Cutter(Cutter),
 }
 
-/// If namespaces are requested and allowed, runs the same command again inside one, and does not return. Otherwise
-/// returns the method that remains.
+/// If namespaces are requested and allowed, re-executes the command inside one and does not return. Otherwise returns
+/// the method to use.
 pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
     if kind == Kind::Cutter {
         return Ok(Kind::Cutter);
@@ -71,8 +70,8 @@ pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
         ip(&["link", "set", "lo", "up"])?;
         return Ok(Kind::Namespaces);
     }
-    // Root may also mount disks. With a separate mount namespace they disappear together with the harness, however it
-    // ends.
+    // Root may also mount disks. A separate mount namespace ensures that they are unmounted when the harness exits, for
+    // any reason.
     let options = if rustix::process::geteuid().is_root() {
         "-nm"
     } else {
@@ -177,7 +176,7 @@ impl Network {
         Ok(())
     }
 
-    /// Tells the cutter which process listens behind which proxy. Namespaces do not need this.
+    /// Registers the process behind each proxy. Not needed with namespaces.
     pub fn know(&self, pids: &[Option<u32>]) {
         if let Links::Cutter(cutter) = &self.links {
             cutter.know(pids);

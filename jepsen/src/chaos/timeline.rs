@@ -30,7 +30,7 @@ pub fn write(
     out.write_all(PAGE.replacen(PLACE, &data, 1).as_bytes())
 }
 
-/// Client, node, beginning, end, class of the outcome, description.
+/// Returns the client, node, start time, end time, outcome class and description of an operation.
 fn row(operation: &Operation) -> Value {
     let Operation {
         client,

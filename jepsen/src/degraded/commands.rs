@@ -1,7 +1,7 @@
-//! The command line: commands that compare before they write, and commands that rescue data.
+//! Checks of CLI commands that compare before writing, and of commands that rescue data.
 //!
-//! Each comparing command sets an item back to the value that it had before the condition. On a stale node there seems to be
-//! nothing to do. If the command reports success, the ledger expects that value on all nodes at the end.
+//! Each comparing command resets an item to its value from before the condition. On a stale node this looks like a
+//! no-op. If the command reports success, the ledger expects that value on all nodes at the end.
 
 use std::fs;
 use std::io::Write as _;
@@ -56,7 +56,7 @@ impl Case {
         format!("198.51.100.{}", 100 + self.node * 10 + self.verb as usize)
     }
 
-    /// Gives the item its value from before the condition, or the other one.
+    /// Sets the item to its original value from before the condition, or to the changed value.
     async fn set(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
         let content = match self.verb {
             Verb::TakeOut => return self.enable(trial, admin, !is_original).await,

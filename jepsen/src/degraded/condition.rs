@@ -1,4 +1,4 @@
-//! The conditions: how each begins and ends, and which state it gives each node.
+//! Degraded conditions: how each begins and ends, and the expected state of each node.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::image::copy_directory;
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
 
-/// A way in which a cluster is partly broken.
+/// A type of partial cluster failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Condition {
     /// A follower is below its disk reserve.
@@ -25,9 +25,9 @@ pub enum Condition {
     FollowerStalled,
     /// Packets from the leader to a follower are lost.
     OneWayLink,
-    /// One node reaches no other.
+    /// One node is isolated from the others.
     CutOff,
-    /// No node reaches another.
+    /// All nodes are isolated from each other.
     NoMajority,
     /// The clock of the leader is a year ahead.
     LeaderAhead,
@@ -41,11 +41,11 @@ pub enum Condition {
     SingleAhead,
     /// The clock of a single node is a year behind.
     SingleBehind,
-    /// Two members have a damaged state, and the third has missed writes.
+    /// Two members have corrupt state, and the third has missed writes.
     TwoDamaged,
     /// A member starts from an old copy of its data directory.
     OldCopy,
-    /// A member restarts, and reaches no other.
+    /// A member restarts while isolated from the others.
     RestartedCutOff,
 }
 
@@ -78,7 +78,7 @@ impl Condition {
         }
     }
 
-    /// Whether the affected node leads at the beginning. `None` if it may have either role.
+    /// Whether the affected node is the leader at the start. `None` if it may have either role.
     pub(super) fn affects_leader(self) -> Option<bool> {
         match self {
             Self::LeaderLow
@@ -114,7 +114,7 @@ impl Condition {
         !matches!(self, Self::AllLow | Self::NoMajority)
     }
 
-    /// Whether current nodes accept writes after [`Condition::complete`].
+    /// Whether up-to-date nodes accept writes after [`Condition::complete`].
     pub(super) fn is_writable(self) -> bool {
         self.diverges() && self != Self::TwoDamaged
     }
@@ -137,7 +137,7 @@ impl Condition {
         }
     }
 
-    /// The first part. The writes that the affected node misses come after it.
+    /// Applies the first phase of the condition, before the writes that the affected node misses.
     pub(super) async fn begin(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
@@ -168,7 +168,7 @@ impl Condition {
         Ok(())
     }
 
-    /// The second part, after those writes.
+    /// Applies the second phase of the condition, after the writes that the affected node misses.
     pub(super) async fn complete(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
@@ -184,7 +184,7 @@ impl Condition {
         bed.start_stopped()
     }
 
-    /// Removes the cause. Only two damaged members get more than that.
+    /// Removes the cause of the condition. Only the case of two corrupt members needs additional repair.
     pub(super) async fn end(self, bed: &mut Testbed) -> anyhow::Result<()> {
         match self {
             Self::TwoDamaged => repair::follow_runbook(bed).await,

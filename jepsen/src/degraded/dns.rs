@@ -1,4 +1,4 @@
-//! DNS: a stale node must not deny that a name exists, unless it cannot know better.
+//! DNS checks: a stale node must not deny that a name exists, unless it cannot detect that it is stale.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::session::Session;
 use super::testbed::DNS_PORT;
 use super::trial::{Target, Trial};
 
-/// Services with a persistent instance from before the condition, and from under it.
+/// Services with a persistent instance registered before the condition and during it, respectively.
 const EARLY: &str = "early";
 const LATE: &str = "late";
 const ADDRESS: &str = "198.51.100.250";

@@ -1,4 +1,4 @@
-//! Configs and ephemeral instances over HTTP.
+//! Checks of configs and ephemeral instances over HTTP.
 
 use loadtest::http::encode;
 use loadtest::run::CONFIGS;
@@ -19,7 +19,7 @@ pub(super) const MISSING: &str = "missing";
 pub(super) const OLD: &str = "old";
 pub(super) const NEW: &str = "new";
 
-/// A node that is low on disk space still accepts log entries that are smaller.
+/// Size of a large write. A node that is low on disk space still accepts smaller log entries.
 const LARGE_BYTES: usize = 80_000;
 
 pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
@@ -32,7 +32,7 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
     trial.ledger.write(admin, CHANGED, Some(OLD)).await
 }
 
-/// The writes that the affected node misses.
+/// Performs the writes that the affected node misses.
 pub(super) async fn diverge(trial: &Trial, admin: &Session) {
     let mut dice = loadtest::content::Dice::new(1);
     let large: String = (0..LARGE_BYTES / 8)
@@ -86,7 +86,7 @@ fn stale_nodes_refuse(target: &Target, is_written: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Reads a config, and checks that the state of the node allows the answer.
+/// Reads a config, and checks that the response is valid for the state of the node.
 async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
     let (answer, values) = (
         target.admin.read(key).await,
@@ -109,7 +109,7 @@ async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A long poll of a client that has the old content. "No change" is a stale answer too.
+/// Sends a long poll with the old content. "No change" also counts as a stale response.
 async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
     let listening = format!("{CHANGED}\u{2}{GROUP}\u{2}{}\u{1}", md5_hex(OLD));
     let headers = format!("{FORM}Long-Pulling-Timeout: 1000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n");

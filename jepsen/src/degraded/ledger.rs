@@ -1,4 +1,4 @@
-//! The values that each item has had and may have, according to the answers to all writes.
+//! Tracks the past and possible current values of each item, based on the responses to all writes.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use super::session::Session;
 use crate::api::Outcome;
 
-/// Something in the replicated state.
+/// An item in the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Item {
     /// A config, with its content as the value.
@@ -28,7 +28,7 @@ impl Item {
     }
 }
 
-/// An item that was never written is absent.
+/// The possible values of an item. An item that was never written is absent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Values {
     acknowledged: Option<String>,
@@ -51,7 +51,7 @@ impl Values {
 pub(super) struct Ledger(Mutex<BTreeMap<Item, Values>>);
 
 impl Ledger {
-    /// Records the answer to a write. Returns an error unless it was acknowledged.
+    /// Records the outcome of a write. Returns an error unless it was acknowledged.
     pub(super) fn record(&self, item: Item, value: Option<&str>, outcome: Outcome<()>) -> anyhow::Result<()> {
         let mut items = self.items();
         let (values, value) = (items.entry(item.clone()).or_default(), value.map(str::to_owned));
@@ -69,7 +69,7 @@ impl Ledger {
         }
     }
 
-    /// Publishes or deletes a config over HTTP, and records the answer.
+    /// Publishes or deletes a config over HTTP, and records the outcome.
     pub(super) async fn write(
         &self,
         session: &Session,
@@ -102,7 +102,7 @@ impl Ledger {
     }
 }
 
-/// The outcome of an operation whose errors do not tell whether it took effect.
+/// Returns the outcome of an operation whose errors do not indicate whether it took effect.
 pub(super) fn outcome_of<T>(result: anyhow::Result<T>) -> Outcome<()> {
     match result {
         Ok(_) => Outcome::Done(()),

@@ -1,9 +1,8 @@
-//! A cluster that is partly broken: HTTP clients, released SDKs and the command line use every node under each
-//! [`Condition`].
+//! Tests a degraded cluster: HTTP clients, released SDKs and the CLI use every node under each [`Condition`].
 //!
-//! There are three rules. An operation has the result of a healthy cluster, or an error, or a stale answer that the state
-//! of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after the condition, every node
-//! and client is correct again, without an operator unless two members are damaged.
+//! Three invariants are checked. An operation returns the same result as on a healthy cluster, an error, or a stale
+//! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
+//! the condition ends, every node and client recovers, without operator action unless two members are corrupt.
 
 mod commands;
 mod condition;
@@ -37,28 +36,28 @@ use crate::verdict::{Report, tell};
 /// Parameters of the scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// Seed of the roles of the nodes, the kind of revocation and the order of the conditions; random if not given.
+    /// Seed for the node roles, the revocation type and the order of the conditions [default: random].
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Only these conditions.
+    /// Run only these conditions.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub only: Vec<Condition>,
-    /// Only this many conditions, chosen by the seed.
+    /// Run only this many conditions, chosen by the seed.
     #[arg(long)]
     pub count: Option<usize>,
     /// The SDKs to use.
     #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS, value_parser = SDKS)]
     pub with: Vec<String>,
-    /// Directory of the SDKs that `tests/suites/sdk/run --prepare` has built.
+    /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
     #[arg(long, default_value = "target/sdk")]
     pub sdks: PathBuf,
-    /// libfaketimeMT.so.1, from the Debian package faketime.
+    /// Path to libfaketimeMT.so.1, from the Debian package faketime.
     #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
     pub library: PathBuf,
-    /// Enables this deliberate bug in a server that was built with the feature `seeded-bugs`. The run must then fail.
+    /// Enable this seeded bug in a server built with the `seeded-bugs` feature. The run must then fail.
     #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted"])]
     pub bug: Option<String>,
-    /// How links can be cut on this machine.
+    /// How to simulate network partitions.
     #[arg(skip = Kind::Auto)]
     pub network: Kind,
 }

@@ -1,4 +1,4 @@
-//! Damages two members, and follows the runbook "Most members are damaged" of `docs/operations.md`.
+//! Corrupts two members, and follows the runbook "Most members are damaged" in `docs/operations.md`.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use loadtest::content::Dice;
 use super::session::Session;
 use super::testbed::Testbed;
 
-/// The beginning of a config by which its place in a table file is found.
+/// Prefix of a config's content, used to locate the config in a table file.
 const MARKER: &str = "DAMAGE-HERE";
 
 pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {

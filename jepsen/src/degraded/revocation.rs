@@ -1,4 +1,4 @@
-//! A user and an API token lose their permission, and then write through every node.
+//! Revokes the permissions of a user and an API token, which then try to write through every node.
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
@@ -32,7 +32,7 @@ const TOKEN: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE)];
 
 #[derive(Debug)]
 pub(super) struct Revocation {
-    /// Position in [`GRANTS`] of what is deleted.
+    /// Index in [`GRANTS`] of the grant to revoke.
     grant: usize,
     login_token: String,
     api_token: String,
@@ -107,7 +107,7 @@ impl Revocation {
     }
 }
 
-/// Checks a write of a revoked user. Whatever the answer was, the config must not exist at the end.
+/// Checks a write by a revoked user. Regardless of the response, the config must not exist at the end.
 pub(super) fn forbid(trial: &Trial, key: &str, is_acknowledged: bool) {
     drop(trial.ledger.record(
         Item::config(key),

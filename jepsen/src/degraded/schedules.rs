@@ -14,11 +14,11 @@ use super::testbed::{Template, Testbed};
 use super::trial::AVAILABLE_WITHIN;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
-/// Configs with a release that is due under the condition, and with one that is due after the trial.
+/// Configs with a scheduled release: one is due during the condition, the other after the trial.
 const SOON: (&str, Duration) = ("release-soon", Duration::from_secs(8));
 const TONIGHT: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
 
-/// A config whose history and audit rows must stay.
+/// A config whose history and audit rows must be retained.
 const AUDITED: &str = "audited";
 const VERSIONS: usize = 3;
 
@@ -93,7 +93,7 @@ impl Schedules {
         Ok(())
     }
 
-    /// Checks that the backups of the other cluster exist, and that each node has an intact one.
+    /// Checks that the backups of the other cluster still exist, and that each node has a valid backup.
     pub(super) async fn verify_backups(&self, bed: &Testbed) -> anyhow::Result<()> {
         let directory = bed.directory.join("backups");
         let (foreign, own): (Vec<_>, Vec<_>) = backups(&directory)?
@@ -117,7 +117,7 @@ impl Schedules {
     }
 }
 
-/// The names of the finished backups in a directory, sorted.
+/// Returns the sorted names of the completed backups in a directory.
 pub(super) fn backups(directory: &Path) -> anyhow::Result<Vec<OsString>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(directory)? {

@@ -1,4 +1,5 @@
-//! Applications with released SDKs. Each SDK has clients that know only one node, and one that knows all.
+//! Applications that use released SDKs. Each SDK has clients configured with a single node, and one configured with all
+//! nodes.
 
 use std::net::SocketAddr;
 
@@ -15,11 +16,11 @@ use super::{Plan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, Sdk};
 
-/// The service in which each client that knows one node has an instance.
+/// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
-/// The client that knows all nodes.
+/// The client that is configured with all nodes.
 const ROAMING: &str = "roaming";
-/// The client of the user who is revoked. It knows only the affected node.
+/// The client of the revoked user. It connects only to the affected node.
 const REVOKED: &str = "revoked";
 
 #[derive(Debug)]
@@ -81,7 +82,7 @@ impl Applications {
         join_all(self.sdks.iter().map(|sdk| operate(trial, target, sdk))).await;
     }
 
-    /// A client that knows all nodes leaves a lagging one, and is notified by the next.
+    /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
     pub(super) async fn check_moved(&self, trial: &Trial, targets: &[Target]) {
         if targets.iter().any(|target| target.state == State::Lagging) {
             for sdk in &self.sdks {
@@ -94,7 +95,7 @@ impl Applications {
         }
     }
 
-    /// Checks that all clients are correct again.
+    /// Checks that all clients have recovered.
     pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
         for sdk in &self.sdks {
             for client in (0..self.nodes).map(config_client).chain([ROAMING.to_owned()]) {
@@ -151,7 +152,7 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
         let values = trial.ledger.values(&Item::config(key));
         let is_current = is_served && target.state == State::Current;
         if let Some(found) = trial.attempt("read with an SDK", is_current, get).await {
-            // After an error, SDKs answer from their own cache.
+            // After an error, SDKs return the value from their local cache.
             let verdict =
                 match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
                     true => Ok(()),
@@ -198,7 +199,8 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
     );
 }
 
-/// Checks that the last notification of a listener has the current content. SDKs differ in whether they notify of the first one.
+/// Checks that the last notification of a listener has the current content. SDKs differ in whether they send an initial
+/// notification.
 fn is_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
     let content = last.map_or_else(|| Some(OLD.to_owned()), |event| event.content);
@@ -218,7 +220,7 @@ async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Resu
     sdk.call(client, listen).await.map(drop)
 }
 
-/// Registers an instance through one node, and subscribes to the service there.
+/// Registers an instance through one node, and subscribes to the service on that node.
 async fn provide(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
     let (client, mut options) = (naming_client(node), login(ADMIN));
     options["domain"] = "naming".into();

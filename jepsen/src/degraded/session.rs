@@ -1,4 +1,4 @@
-//! One user at one node, over HTTP and with the command line.
+//! A user session on one node, over HTTP and through the CLI.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,7 +22,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
 const RETRY_EVERY: Duration = Duration::from_millis(300);
 
-/// A node, and a token for it. Each request has its own connection, so requests may overlap.
+/// A node and an access token for it. Each request uses its own connection, so requests may run concurrently.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
     pub(super) spec: Spec,
@@ -48,7 +48,7 @@ impl Session {
         Ok(session)
     }
 
-    /// Sends a request with these headers, each with its line break, and this body.
+    /// Sends a request. Each header in `headers` must include its line terminator.
     pub(super) async fn send(&self, method: &str, target: &str, headers: &str, body: &str) -> Outcome<Reply> {
         let request = format!(
             "{method} {target} HTTP/1.1\r\nHost: {}\r\naccessToken: {}\r\n{headers}Content-Length: {}\r\n\r\n{body}",
@@ -71,7 +71,7 @@ impl Session {
         }
     }
 
-    /// The body of an answer with status 200.
+    /// Sends a request and returns the response body. Fails unless the status is 200.
     pub(super) async fn expect(
         &self,
         method: &str,
@@ -109,7 +109,7 @@ impl Session {
         )
     }
 
-    /// `None` for "not found".
+    /// Reads a config. Returns `None` if it does not exist.
     pub(super) async fn read(&self, key: &str) -> anyhow::Result<Option<String>> {
         match self
             .call("GET", CONFIGS, &[("dataId", key), ("group", GROUP)])
@@ -158,7 +158,7 @@ impl Session {
             .collect())
     }
 
-    /// Runs a command of `rnacos` against this node.
+    /// Runs an `rnacos` command against this node.
     pub(super) async fn run(&self, arguments: &[&str]) -> anyhow::Result<Output> {
         let environment = vec![
             ("RNACOS_URL".to_owned(), format!("http://{}", self.spec.address())),
@@ -168,7 +168,7 @@ impl Session {
     }
 }
 
-/// The header of a request with a form.
+/// The `Content-Type` header for a form body.
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// The result of a command.
@@ -180,7 +180,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// The text, if the exit code is 0.
+    /// Returns the output if the exit code is 0.
     pub(super) fn success(self) -> anyhow::Result<String> {
         anyhow::ensure!(
             self.code == Some(0),
@@ -192,7 +192,7 @@ impl Output {
     }
 }
 
-/// Runs a command of `rnacos`. Its output stays in the directory of the node.
+/// Runs an `rnacos` command. Its output is kept in the directory of the node.
 pub(super) async fn execute(
     spec: &Spec,
     environment: Vec<(String, String)>,
@@ -228,7 +228,7 @@ pub(super) async fn execute(
     }
 }
 
-/// Repeats an attempt until it succeeds. Returns the last error after the timeout.
+/// Retries an operation until it succeeds. Returns the last error after the timeout.
 pub(super) async fn retry<T, F: Future<Output = anyhow::Result<T>>>(
     timeout: Duration,
     attempt: impl Fn() -> F,

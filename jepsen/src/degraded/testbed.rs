@@ -1,4 +1,4 @@
-//! A cluster whose disks, links and clocks can be broken.
+//! A cluster with fault injection for disks, links and clocks.
 
 use std::fs;
 use std::io::Write as _;
@@ -20,7 +20,7 @@ use crate::node::{Node, Spec};
 
 pub(super) const DNS_PORT: u16 = 5353;
 const VOLUME_BYTES: u64 = 200 << 20;
-/// Free space of a volume that is low. The reserve is a tenth of the volume.
+/// Free space on a volume in the low-space condition. The reserve is a tenth of the volume.
 const LOW_BYTES: u64 = 16 << 20;
 const FILLER: &str = "filler";
 
@@ -28,9 +28,10 @@ const FILLER: &str = "filler";
 #[derive(Debug)]
 pub(super) struct Template {
     server: PathBuf,
-    /// The backup from which node 1 is restored. The log then does not begin at entry 1, as in any cluster of some age.
+    /// The backup from which node 1 is restored. The log then does not begin at entry 1, as in any long-running
+    /// cluster.
     backup: PathBuf,
-    /// Scheduled backups of another cluster that had the same node id.
+    /// Scheduled backups of another cluster that had the same node ID.
     pub(super) foreign_backups: PathBuf,
 }
 
@@ -64,19 +65,19 @@ impl Template {
     }
 }
 
-/// The cluster of one trial. Nodes are named by their position.
+/// The cluster of one trial. Nodes are identified by index.
 #[derive(Debug)]
 pub(super) struct Testbed {
     pub(super) cluster: Cluster,
     pub(super) directory: PathBuf,
     /// The node that the condition affects.
     pub(super) affected: usize,
-    /// The leader at the beginning.
+    /// The initial leader.
     pub(super) leader: usize,
     network: Network,
     cuts: Vec<(usize, usize)>,
     volumes: Vec<SmallVolume>,
-    /// The disk of the affected node, if it is to stall.
+    /// The disk of the affected node, if the condition stalls it.
     disk: Option<Disk>,
     is_frozen: bool,
 }
@@ -108,7 +109,7 @@ impl Testbed {
             configure(spec, &directory.join("backups"));
             spec.extra
                 .extend(plan.bug.clone().map(|bug| ("SEEDED_BUG".to_owned(), bug)));
-            // A single node has only the default interval to protect it.
+            // A single node keeps the default retention interval, which is its only protection against a wrong clock.
             if count > 1 {
                 set(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
             }
@@ -166,7 +167,7 @@ impl Testbed {
         0..self.cluster.nodes.len()
     }
 
-    /// Runs a command on the machine of a node, with its settings.
+    /// Runs a local admin command with the settings of a node.
     pub(super) async fn administer(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
         let mut environment = self.spec(node).environment();
         environment.retain(|(name, _)| name.starts_with("RNACOS_"));
@@ -203,7 +204,7 @@ impl Testbed {
         Ok(())
     }
 
-    /// Brings volumes below their reserve, and waits until the nodes have noticed.
+    /// Fills volumes until their free space is below the reserve, and waits until the nodes detect this.
     pub(super) async fn fill_volumes(&self, nodes: &[usize]) -> anyhow::Result<()> {
         for volume in nodes.iter().map(|node| &self.volumes[*node]) {
             let filler = fs::File::create(volume.path().join(FILLER))?;
@@ -225,7 +226,7 @@ impl Testbed {
             })
             .await?;
         }
-        // The leader learns of it with the next heartbeat.
+        // The leader is informed with the next heartbeat.
         sleep(Duration::from_secs(1)).await;
         Ok(())
     }
@@ -292,7 +293,7 @@ fn configure(spec: &mut Spec, backups: &Path) {
         &[
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-            // Revoked users log in on purpose, from the same address as all others.
+            // Revoked users deliberately attempt to log in, from the same address as all other users.
             ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "10000"),
             ("RNACOS_DNS_HOST", &host),
             ("RNACOS_DNS_PORT", &DNS_PORT.to_string()),

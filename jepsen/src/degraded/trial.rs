@@ -1,4 +1,4 @@
-//! One condition on one cluster: the order of the steps, and the findings.
+//! Runs one condition on one cluster, and collects the results.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,9 +18,9 @@ use super::session::{ADMIN, Session, retry};
 use super::testbed::{Template, Testbed};
 use super::{Condition, Plan, commands, dns, http, probes};
 
-/// Time within which an operation must succeed on a node that offers it.
+/// Time within which an operation must succeed on a node where it should be available.
 pub(super) const AVAILABLE_WITHIN: Duration = Duration::from_secs(30);
-/// Time after the end of the condition within which everything must be correct.
+/// Time within which all nodes and clients must recover after the condition ends.
 const RECOVERED_WITHIN: Duration = Duration::from_secs(90);
 
 /// The result of a trial.
@@ -60,7 +60,8 @@ impl Trial {
             .ok()
     }
 
-    /// An operation that must succeed soon if it `is_required`. Otherwise it is tried once, and may fail.
+    /// Runs an operation. If `is_required`, it must succeed within the timeout; otherwise it is tried once and may
+    /// fail.
     pub(super) async fn attempt<T, F: Future<Output = anyhow::Result<T>>>(
         &self,
         what: &str,
@@ -107,7 +108,7 @@ pub(super) async fn run(
     );
     let is_revoked = revocation.revoke(&trial, &admin).await;
     condition.complete(&mut bed).await?;
-    // At once: no node can know yet that it is stale.
+    // Write immediately, before any node can detect that it is stale.
     if is_revoked {
         tokio::join!(
             revocation.write_everywhere(&trial, &bed),
@@ -145,7 +146,7 @@ pub(super) async fn run(
     })
 }
 
-/// Waits for the state of a node, and logs in there.
+/// Waits until a node reaches its expected state, and logs in to it.
 async fn target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> Target {
     let (spec, state) = (bed.spec(node), trial.condition.state(node == bed.affected));
     trial

@@ -1,4 +1,4 @@
-//! A changed byte in the middle of the log of a single node.
+//! Corrupts one byte in the middle of a single node's log.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,12 +15,12 @@ use crate::node::{Node, POLL};
 /// Number of writes in the log. It is large enough that the middle of the log is far from both ends.
 const WRITES: usize = 200;
 
-/// What the message must contain: that data is damaged, and the command that examines it.
+/// Keywords that the message must contain: a term for corruption, and the command that inspects it.
 const WORDS: [&str; 2] = ["rnacos recover", "damage|corrupt|suspect|checksum"];
 
-/// Writes configs, kills the node, changes one byte in the middle of the journal, and starts the node again. The node
-/// must either refuse to start or refuse writes, and must name the recovery command. It must never serve a shortened
-/// log as if it were complete.
+/// Writes configs, kills the node, corrupts one byte in the middle of the journal, and restarts the node. The node must
+/// either fail to start or reject writes, and must name the recovery command. It must never serve a truncated log as if
+/// it were complete.
 pub(super) async fn log(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     let mut node = ground.node("node", 1)?;
     node.start()?;
@@ -32,8 +32,8 @@ pub(super) async fn log(ground: &Ground<'_>) -> anyhow::Result<Shown> {
             .await;
         anyhow::ensure!(written.is_done(), "write {number}: {written:?}");
     }
-    // The mark follows the log within a second. The node is killed only after that, since damage above the mark
-    // cannot always be detected.
+    // The sync mark catches up with the log within a second. The node is killed only after that, since corruption
+    // beyond the mark cannot always be detected.
     sleep(Duration::from_millis(1500)).await;
     node.kill()?;
     let journal = largest_journal(&node.spec.data.join("wal"))?;
@@ -49,7 +49,7 @@ fn content(number: usize) -> String {
     format!("content {number} that must not silently vanish")
 }
 
-/// Watches the node until it has ended or reported the damage. Fails as soon as it acknowledges a write.
+/// Watches the node until it exits or reports the corruption. Fails as soon as it acknowledges a write.
 async fn wait_for_words(node: &mut Node) -> anyhow::Result<String> {
     let deadline = Instant::now() + SAYS_SO;
     loop {
@@ -102,7 +102,7 @@ fn largest_journal(wal: &Path) -> anyhow::Result<PathBuf> {
         .with_context(|| format!("no journal in {}", wal.display()))
 }
 
-/// Journal files are created with their full length. The part after the last byte other than zero is not used yet.
+/// Journal files are preallocated. Everything after the last non-zero byte is unused.
 fn used_bytes(bytes: &[u8]) -> usize {
     bytes
         .iter()

@@ -23,11 +23,11 @@ const LEFT_BYTES: u64 = 24 << 20;
 /// Maximum time until a server notices that the disk is full, or has been freed.
 const NOTICES: Duration = Duration::from_secs(15);
 
-/// What the refusal must contain.
+/// Keywords that the error response must contain.
 const WORDS: [&str; 2] = ["space|disk", "free|RNACOS_DISK_RESERVE|free up space|delete"];
 
-/// Fills the disk while a node runs. The node must refuse writes with an explanation, continue to serve reads, and
-/// keep running. After the space is freed it must accept writes again without a restart, and no data may be lost.
+/// Fills the disk while a node runs. The node must reject writes with an explanation, continue to serve reads, and keep
+/// running. After the space is freed, it must accept writes again without a restart, and no data may be lost.
 pub(super) async fn run(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     let mut node = ground.node("node", 1)?;
     let disk = match SmallVolume::mount(ground.directory.join("disk"), DISK_BYTES) {
@@ -40,7 +40,7 @@ pub(super) async fn run(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     };
     node.spec.data = disk.path().join("db");
     let shown = fill_and_free(&mut node, &disk).await;
-    // The process must end first, since a disk in use cannot be unmounted.
+    // The process must exit first, since a disk in use cannot be unmounted.
     node.kill()?;
     drop(disk);
     shown
@@ -98,7 +98,7 @@ fn write_zeros(path: &Path, bytes: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Publishes repeatedly until the answer is as expected. Returns its status and body.
+/// Publishes repeatedly until the response is as expected. Returns its status and body.
 async fn wait_for(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
     let deadline = Instant::now() + NOTICES;
     let mut number = 0;

@@ -1,4 +1,4 @@
-//! The faults that are tried on a folder, their names and their order.
+//! The faults that are injected into a data directory, with their names and order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,20 +11,20 @@ use super::sample::{AUDIT_TEXT, HISTORY_TEXT, Shape};
 use crate::image::{Content, Image, is_table};
 use crate::strace::Call;
 
-/// Names of stray files: one that NFS leaves, and one that a person leaves.
+/// Names of stray files: one left by NFS, and one left by a user.
 const STRAYS: [&str; 2] = [".nfs0001", "notes.txt"];
 
-/// Calls that are not made to fail. Linux closes a file even if `close` reports an error, which strace cannot imitate.
-/// `fcntl` is a check that Rust's library makes before `close` in debug builds.
+/// System calls into which no errors are injected. Linux closes a file even if `close` reports an error, which strace
+/// cannot simulate. In debug builds, the Rust standard library calls `fcntl` as a check before `close`.
 const NEVER_FAIL: [&str; 2] = ["close", "fcntl"];
 
-/// An error of the operating system: its name and its text.
+/// An OS error: its name and its message.
 pub type Errno = (&'static str, &'static str);
 
-/// The error for a file that may not be read.
+/// The error for a file without read permission.
 pub const EACCES: Errno = ("EACCES", "Permission denied");
 
-/// The errors with which each system call fails in turn.
+/// The errors that are injected into each system call, one at a time.
 pub const ERRORS: [Errno; 4] = [
     ("EIO", "Input/output error"),
     ("ENOSPC", "No space left on device"),
@@ -41,12 +41,12 @@ pub struct Case {
     pub fault: Fault,
 }
 
-/// What is wrong at a start. Paths begin inside the data folder.
+/// A fault that is present at startup. Paths are relative to the data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// The content of this file is wrong or missing. All other faults pass.
+    /// The content of this file is corrupt or missing. All other faults are transient.
     Damage(Damage, PathBuf),
-    /// The server has no rights for this file or directory.
+    /// The server has no permission to access this file or directory.
     Unreadable(PathBuf),
     /// This file does not belong to the server.
     Stray(PathBuf),
@@ -54,31 +54,31 @@ pub enum Fault {
     Failing(Place, Errno),
 }
 
-/// How a file is damaged.
+/// How a file is corrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Damage {
     /// The file is deleted.
     Missing,
-    /// The file has no bytes.
+    /// The file is empty.
     Empty,
-    /// The file has lost its end.
+    /// The file is truncated.
     Cut,
     /// One bit is flipped.
     Flipped,
-    /// One bit is flipped in an old text of the history.
+    /// One bit is flipped in an old version in the config history.
     History,
-    /// One bit is flipped in a row of the audit.
+    /// One bit is flipped in a row of the audit log.
     Audit,
 }
 
-/// A system call of a start.
+/// Identifies a system call during startup.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// Name of the call.
     pub call: String,
     /// The file or directory that it uses; `None` for any.
     pub path: Option<PathBuf>,
-    /// Its number among such calls of one thread, from 1. strace counts for each thread.
+    /// Its 1-based position among the matching calls of one thread. strace counts calls per thread.
     pub number: u32,
 }
 
@@ -118,7 +118,8 @@ impl fmt::Display for Case {
 }
 
 impl Damage {
-    /// Damages the file `path` of the image. The same seed and path give the same share of the file as the place.
+    /// Corrupts the file `path` in the image. The same seed and path always select the same relative offset in the
+    /// file.
     pub fn apply(self, image: &mut Image, path: &Path, seed: u64) {
         let Some(mut content) = image.files.remove(path) else {
             return;
@@ -144,13 +145,14 @@ impl Damage {
     }
 }
 
-/// How often `text` is in the file, and the position of the middle one. Its block holds rows of no other kind.
+/// Returns the number of occurrences of `text` in the file, and the offset of the middle one, whose block contains no
+/// other kind of row.
 fn middle_of(text: &str, content: &Content) -> Option<(usize, usize)> {
     let found: Vec<usize> = memchr::memmem::find_iter(&content.used, text).collect();
     found.get(found.len() / 2).map(|at| (found.len(), *at))
 }
 
-/// All faults of the files and directories of this image.
+/// Returns all possible faults for the files and directories of this image.
 #[must_use]
 pub fn of_files(image: &Image) -> Vec<Fault> {
     let mut faults = Vec::new();
@@ -183,10 +185,10 @@ pub fn of_files(image: &Image) -> Vec<Fault> {
     faults
 }
 
-/// A fault for each error and each of these calls that uses `folder`.
+/// Returns one fault for each combination of an error and a call that accesses `folder`.
 ///
-/// A temporary file has another name at each start, so strace cannot select its calls. Its syncs are selected by their
-/// number among all syncs, and its renaming by the new name. Its other calls are left out.
+/// A temporary file has a different name on each start, so strace cannot filter its calls by path. Its syncs are
+/// selected by their position among all syncs, and its rename by the new name. Its other calls are skipped.
 #[must_use]
 pub fn of_calls(calls: &[Call], folder: &Path) -> Vec<Fault> {
     let is_temporary = |path: &Path| {
@@ -222,8 +224,8 @@ pub fn of_calls(calls: &[Call], folder: &Path) -> Vec<Fault> {
     places.into_iter().flat_map(with_errors).collect()
 }
 
-/// Orders the cases by the seed, so that samples and kinds of faults take turns. Calls that are repeated very often
-/// tend to come late, since they would otherwise fill a short run.
+/// Shuffles the cases by the seed, interleaving samples and fault types. Frequently repeated calls tend to come late,
+/// since they would otherwise dominate a short run.
 #[must_use]
 pub fn in_turns(cases: Vec<Case>, seed: u64) -> Vec<Case> {
     let lot = |case: &Case| {
@@ -247,13 +249,13 @@ pub fn in_turns(cases: Vec<Case>, seed: u64) -> Vec<Case> {
     ordered.into_iter().map(|(_, case)| case).collect()
 }
 
-/// Numbers that depend only on the seed and this name, so that a case is the same when it runs alone.
+/// Returns an RNG that depends only on the seed and this name, so that a case behaves the same when it runs alone.
 fn dice_for(name: &str, seed: u64) -> Dice {
     let digest = Md5::digest(name.as_bytes());
     Dice::new(seed ^ digest.iter().fold(0, |sum, byte| (sum << 8) | u64::from(*byte)))
 }
 
-/// True if `name` is `pattern`, in which `*` stands for any text.
+/// Returns true if `name` matches `pattern`, in which `*` matches any string.
 #[must_use]
 pub fn matches(pattern: &str, name: &str) -> bool {
     let Some((first, later)) = pattern.split_once('*') else {

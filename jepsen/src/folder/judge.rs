@@ -1,15 +1,15 @@
-//! What a node may do after a fault of its folder.
+//! Rules for how a node may behave after a fault in its data directory.
 //!
-//! | fault | the node |
+//! | fault | required behaviour of the node |
 //! |---|---|
-//! | any | gives no wrong answer, does not panic or hang, and does not end other nodes |
-//! | passing | serves, or ends and names the cause. It moves nothing of its own aside. Its next start serves everything |
-//! | stray file | leaves the file where it is, or moves it aside |
-//! | damage, member | serves everything in the end, and no longer has a damaged table |
-//! | damage, lone | serves everything; or serves all configs and names the damage; or refuses, names the damage and has deleted nothing |
-//! | damage in history or audit, lone | does not refuse |
+//! | any | returns no wrong response, does not panic or hang, and does not crash other nodes |
+//! | transient | serves, or exits and reports the cause. Quarantines none of its own files. Serves all data after the next start |
+//! | stray file | leaves the file in place, or quarantines it |
+//! | corruption, member | eventually serves all data, and no longer has a corrupt table |
+//! | corruption, single node | serves all data; or serves all configs and reports the corruption; or refuses to start, reports it and deletes nothing |
+//! | corruption in history or audit log, single node | does not refuse to start |
 //!
-//! A lone node that serves does so after a restart too. `rnacos recover inspect` finds each damaged table.
+//! A single node that serves must also serve after a restart. `rnacos recover inspect` must find every corrupt table.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use super::sample::Question;
 use crate::api::{Outcome, Reply};
 use crate::image::is_end_of_journal;
 
-/// One of these words is in a message about damage.
+/// A message about corruption contains one of these keywords.
 const DAMAGE_WORDS: [&str; 8] = [
     "damage",
     "corrupt",
@@ -31,71 +31,71 @@ const DAMAGE_WORDS: [&str; 8] = [
     "may have lost",
 ];
 
-/// What happened in a case.
+/// The observed behaviour in one case.
 #[derive(Debug, Clone, Default)]
 pub struct Seen {
     /// The starts of the node.
     pub starts: Vec<Start>,
-    /// False if the start did not make the system call that was to fail.
+    /// False if the node never made the system call that should have failed.
     pub fault_happened: bool,
     /// Names in `aside/` at the end.
     pub aside: Vec<String>,
-    /// Tables and journals that are neither in place nor below `aside/` at the end, or the stray file if it has left
-    /// its place.
+    /// Tables and journals that are neither in place nor under `aside/` at the end, or the stray file if it is no
+    /// longer in place.
     pub lost: Vec<PathBuf>,
-    /// True if the fault damaged a table that is still in place at the end.
+    /// True if the fault corrupted a table that is still in place at the end.
     pub damaged_table_stays: bool,
-    /// Output of other nodes that have ended.
+    /// Output of other nodes that have exited.
     pub others_ended: Vec<String>,
-    /// What `rnacos recover inspect` did on the damaged folder.
+    /// Result of `rnacos recover inspect` on the corrupt directory.
     pub inspection: Option<Inspection>,
 }
 
 /// One start of a node.
 #[derive(Debug, Clone)]
 pub struct Start {
-    /// What it served at last.
+    /// What the node served at the end.
     pub served: Served,
-    /// Whether it ended.
+    /// Whether the process exited.
     pub end: End,
-    /// What the server printed.
+    /// Output of the server.
     pub said: String,
 }
 
-/// What a node serves. The texts describe the first or last request that failed.
+/// The data that a node serves. The strings describe the first or last failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Served {
-    /// All configs, their history and the audit. It takes writes too.
+    /// All configs, their history and the audit log. The node also accepts writes.
     Everything,
     /// All configs. Other requests get an error.
     Configs(String),
-    /// A request for a config got an error or no answer.
+    /// A config request got an error or no response.
     Nothing(String),
-    /// An answer was wrong, and was no error.
+    /// A response had wrong data instead of an error.
     Wrong(String),
 }
 
 /// The state of a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// It ran for as long as it was watched.
+    /// The process ran for the entire observation period.
     Runs,
-    /// It ended by itself, with this exit code or by a signal.
+    /// The process exited on its own with this exit code, or was terminated by a signal.
     Ended(Option<i32>),
-    /// It did not end after SIGTERM.
+    /// The process did not exit after SIGTERM.
     IgnoredSigterm,
 }
 
 /// A run of `rnacos recover inspect`.
 #[derive(Debug, Clone)]
 pub struct Inspection {
-    /// True if it ended in time.
+    /// True if the command exited in time.
     pub has_ended: bool,
-    /// What the command printed.
+    /// Output of the command.
     pub said: String,
-    /// True if a table in use is damaged.
+    /// True if a table in use is corrupt.
     pub must_find: bool,
-    /// Tables and journals that it has deleted.
+    /// Tables and journals that the command deleted.
     pub lost: Vec<PathBuf>,
 }
 
@@ -111,7 +111,7 @@ impl fmt::Display for Start {
     }
 }
 
-/// Returns what the node did in a few words, or the rule that it broke.
+/// Returns a short summary of the node's behaviour, or the rule that it violated.
 pub fn judge(case: &Case, seen: &Seen) -> Result<&'static str, String> {
     for start in &seen.starts {
         judge_start(start)?;
@@ -139,7 +139,7 @@ pub fn judge(case: &Case, seen: &Seen) -> Result<&'static str, String> {
             judge_passing(&name, is_stray, seen, first, last)
         }
         Fault::Failing(place, (_, text)) => {
-            // A failed write can leave the beginning of a batch, which the next start cuts off the journal.
+            // A failed write can leave a partial batch, which the next start truncates from the journal.
             let is_torn = |aside: &str| place.call.contains("write") && is_end_of_journal(aside);
             judge_passing(text, is_torn, seen, first, last)
         }
@@ -212,7 +212,7 @@ fn judge_member(seen: &Seen, last: &Start) -> Result<&'static str, String> {
 
 fn judge_lone(damage: Damage, path: &Path, seen: &Seen, last: &Start) -> Result<&'static str, String> {
     let refuses = last.end != End::Runs;
-    // A node that serves may merge tables. But a database that it moves aside must be whole.
+    // A serving node may compact tables, but a database that it quarantines must be complete.
     let is_moved = |lost: &&PathBuf| {
         let database = lost.iter().next().unwrap_or_default().to_string_lossy();
         seen.aside
@@ -274,7 +274,7 @@ fn judge_inspection(inspection: &Inspection) -> Result<(), String> {
     ))
 }
 
-/// Compares an answer with the right one. Returns `None` if it is right, and `failed` for an error.
+/// Compares a response with the expected one. Returns `None` if they match, and `failed` for an error.
 pub fn compare(question: &Question, answer: Outcome<Reply>, failed: fn(String) -> Served) -> Option<Served> {
     let target = &question.target;
     let shown = |reply: &Reply| {
@@ -296,7 +296,7 @@ pub fn compare(question: &Question, answer: Outcome<Reply>, failed: fn(String) -
     }
 }
 
-/// True if this output says that something is damaged.
+/// Returns true if this output reports corruption.
 #[must_use]
 pub fn names_damage(said: &str) -> bool {
     complaints(said).any(|line| {
@@ -305,13 +305,13 @@ pub fn names_damage(said: &str) -> bool {
     })
 }
 
-/// The lines of an output that are not of the level INFO.
+/// Returns the output lines whose level is not INFO.
 fn complaints(said: &str) -> impl Iterator<Item = &str> {
     said.lines()
         .filter(|line| !line.is_empty() && !line.contains(" INFO "))
 }
 
-/// The last complaints, each on an indented line.
+/// Formats the last non-INFO lines, each on an indented line.
 fn quoted(said: &str) -> String {
     const LINES: usize = 4;
     let lines: Vec<&str> = complaints(said).collect();

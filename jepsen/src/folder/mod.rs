@@ -1,7 +1,7 @@
-//! Starts on a data folder that is damaged, or that the operating system does not let the server use.
+//! Tests startup with a data directory that is corrupt, or that the server cannot access because of OS errors.
 //!
-//! Real nodes write a [sample]. Each [case] puts the sample back, causes one fault, and starts the node
-//! ([trial]). [judge] has the rules for what the node may do then.
+//! Real nodes write a [sample]. Each [case] restores the sample, injects one fault, and starts the node ([trial]).
+//! [judge] defines the permitted behaviour of the node.
 
 pub mod case;
 pub mod judge;
@@ -24,19 +24,19 @@ use case::{Case, Fault};
 use sample::{Sample, Shape};
 use trial::Bench;
 
-/// Time within which a node must serve, end, or heal.
+/// Time within which a node must serve, exit, or recover.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Number of failed cases whose folders and logs are kept.
+/// Number of failed cases whose directories and logs are kept.
 const KEPT_MAX: usize = 10;
 
 /// Parameters of the scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// Seed of the order of the cases, and of the places at which files are cut and bits are flipped.
+    /// Seed for the order of the cases, and for the offsets at which files are truncated and bits are flipped.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Folders to try.
+    /// Sample data directories to test.
     #[arg(
         long,
         value_enum,
@@ -44,24 +44,24 @@ pub struct Plan {
         default_value = "lone,member,lone-cut,member-cut"
     )]
     pub on: Vec<Shape>,
-    /// Only the cases with this name, such as `lone:missing:FORMAT`. `*` stands for any text. Can be repeated.
+    /// Run only the cases with this name, such as `lone:missing:FORMAT`. `*` matches any string. Can be repeated.
     #[arg(long)]
     pub only: Vec<String>,
-    /// Stop after so many cases. The kinds of faults take turns.
+    /// Stop after this many cases. Fault types are interleaved.
     #[arg(long)]
     pub cases: Option<usize>,
-    /// Begin no further case after so many seconds of cases.
+    /// Start no new case after running cases for this many seconds.
     #[arg(long)]
     pub seconds: Option<u64>,
-    /// Print the names of the cases instead of trying them.
+    /// List the case names instead of running the cases.
     #[arg(long)]
     pub list: bool,
-    /// How many times the usual 30 s a node may take to serve, end or heal: for slow machines.
+    /// Multiplier for the 30 s that a node may take to serve, exit or recover. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     pub patience: u32,
 }
 
-/// Writes the samples and tries the cases of the plan.
+/// Writes the samples and runs the cases of the plan.
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("folder");
     report.figure("seed", plan.seed);
@@ -126,7 +126,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     Ok(report)
 }
 
-/// Writes the samples at the same time, because each has to wait for an idle log.
+/// Writes the samples concurrently, because each has to wait for an idle log.
 async fn prepare(
     server: &Path,
     scratch: &Scratch,
@@ -161,7 +161,7 @@ async fn prepare(
     Ok(benches)
 }
 
-/// The cases that the plan asks for and this machine permits, in the order of the seed.
+/// Returns the cases that the plan requests and this machine supports, in seeded order.
 async fn choose(
     benches: &mut BTreeMap<Shape, Bench>,
     plan: &Plan,

@@ -1,4 +1,5 @@
-//! The folders that the cases begin with, and what a node must answer on them. Real nodes write both.
+//! The initial data directories of the cases, and the responses that a node must return for them. Both are produced by
+//! real nodes.
 
 use std::fmt;
 use std::path::Path;
@@ -14,28 +15,29 @@ use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
 use crate::image::{self, Image, is_journal, is_table};
 use crate::node::{POLL, Spec};
 
-/// Part of old texts, and of no present one.
+/// A substring of old config versions that occurs in no current content.
 pub const HISTORY_TEXT: &str = "an-old-text";
 
-/// Part of the audit row of each publish.
+/// A substring of the audit row of each publish.
 pub const AUDIT_TEXT: &str = "config.publish";
 
 const CONFIG_COUNT: usize = 5;
 
-/// Size of an old text. It is larger than a block of a table, and all together are worth a table of the log.
+/// Size of an old version. It exceeds a table block, and all old versions together are enough for the log to write a
+/// table.
 const OLD_TEXT_BYTES: usize = 20_000;
 
 /// Number of small writes, whose audit rows fill several blocks.
 const AUDITED: usize = 200;
 
-/// The most megabytes that are written until the log is cut and has several journals.
+/// Maximum number of megabytes to write until the log is compacted and has several journals.
 const MEGABYTES_MAX: usize = 250;
 
-/// Where each of the two slots of the mark has the index up to which the log is synced (`docs/storage-format.md`).
+/// Offset of the synced log index in each of the two slots of the sync mark (`docs/storage-format.md`).
 const SYNCED_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [
-    // The audit belongs to the API of the console.
+    // The audit log is part of the console API.
     ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ("RNACOS_CONFIG_HISTORY_MAX", "6"),
 ];
@@ -43,13 +45,13 @@ const SETTINGS: [(&str, &str); 2] = [
 /// The kinds of samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Shape {
-    /// A lone node that was stopped. Its log is whole, so it can rebuild the state.
+    /// A single node that was stopped gracefully. Its log is complete, so it can rebuild the state.
     Lone,
-    /// The same for one node of three.
+    /// One of three nodes, stopped gracefully, with a complete log.
     Member,
-    /// A lone node that was killed. Its log is cut and has several journals. These cases take longer.
+    /// A single node that was killed. Its log is compacted and has several journals. These cases take longer.
     LoneCut,
-    /// The same for one node of three.
+    /// One of three nodes, killed, with a compacted log.
     MemberCut,
 }
 
@@ -67,12 +69,12 @@ impl fmt::Display for Shape {
     }
 }
 
-/// A request, and its answer from the undamaged node.
+/// A request, and the response of the intact node.
 #[derive(Debug, Clone)]
 pub struct Question {
     /// Path and query.
     pub target: String,
-    /// The right answer.
+    /// The expected response.
     pub reply: Reply,
 }
 
@@ -88,22 +90,22 @@ impl Question {
     }
 }
 
-/// The folders of a stopped cluster. The faults are caused on its last node.
+/// The data directories of a stopped cluster. Faults are injected into its last node.
 #[derive(Debug)]
 pub struct Sample {
-    /// The other nodes and their folders.
+    /// The other nodes and their data directories.
     pub others: Vec<(Spec, Image)>,
     /// The last node.
     pub spec: Spec,
     image: Image,
-    /// Requests for all configs, also a removed one.
+    /// Requests for all configs, including a deleted one.
     pub configs: Vec<Question>,
-    /// Requests for the history and the audit.
+    /// Requests for the history and the audit log.
     pub records: Vec<Question>,
 }
 
 impl Sample {
-    /// Starts these nodes, gives them data, and stops them.
+    /// Starts these nodes, writes data to them, and stops them.
     pub async fn write(mut specs: Vec<Spec>, shape: Shape) -> anyhow::Result<Self> {
         for spec in &mut specs {
             spec.extra = SETTINGS.map(|(name, value)| (name.into(), value.into())).into();
@@ -113,7 +115,7 @@ impl Sample {
         let mut client = Client::new(spec.address(), START_PATIENCE);
         write_old_data(&mut client).await?;
         wait_for_table_of_log(&spec.data).await?;
-        // Each stop stores another table of the state.
+        // Each shutdown flushes another state table.
         for round in ["second", "present"] {
             stop(&mut cluster).await?;
             cluster.repair(START_PATIENCE).await?;
@@ -151,7 +153,7 @@ impl Sample {
         })
     }
 
-    /// The folder of the last node.
+    /// The data directory of the last node.
     #[must_use]
     pub fn image(&self) -> &Image {
         &self.image
@@ -185,7 +187,7 @@ fn config_target(key: &str) -> String {
     format!("{CONFIGS}?{}", encode(&[("dataId", key), ("group", GROUP)]))
 }
 
-/// Publishes a content. A refusal is tried again, since a busy machine can cause an election.
+/// Publishes a config. Retries if it is rejected, since a busy machine can cause an election.
 async fn publish(client: &mut Client, key: &str, content: &str) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_PATIENCE;
     loop {
@@ -211,7 +213,7 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The log gets a table after ten seconds without writes.
+/// Waits for the log to flush a table, which it does after ten seconds without writes.
 async fn wait_for_table_of_log(folder: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_PATIENCE;
     // Keyspace 0 is the list of keyspaces, which always has tables.
@@ -226,7 +228,7 @@ async fn wait_for_table_of_log(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Damage can only be told from an interrupted write once the mark has followed the log.
+/// Corruption can be distinguished from an interrupted write only after the sync mark has caught up with the log.
 async fn wait_for_mark(client: &mut Client, folder: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_PATIENCE;
     loop {
@@ -277,7 +279,7 @@ async fn stop(cluster: &mut Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Asks the undamaged node. Its answer must have this status and contain `part`.
+/// Queries the intact node. The response must have this status and contain `part`.
 async fn ask(client: &mut Client, target: String, status: u16, part: &str) -> anyhow::Result<Question> {
     match client.call("GET", &target).await {
         Outcome::Done(reply) if reply.status == status && reply.body.contains(part) => {

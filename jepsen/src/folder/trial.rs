@@ -1,4 +1,5 @@
-//! Carries out a case and records what the node did. It decides only how long to watch; [`super::judge`] judges.
+//! Runs a case and records the behaviour of the node. This module decides only how long to observe; [`super::judge`]
+//! evaluates the result.
 
 use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
@@ -18,10 +19,10 @@ use crate::image::{self, Content, Image, is_table, unless_gone};
 use crate::node::{Node, POLL};
 use crate::strace;
 
-/// A node may end to repair itself, because its supervisor starts it again. It gets so many starts.
+/// Maximum number of starts per case. A node may exit to repair itself, because its supervisor restarts it.
 const STARTS_MAX: usize = 3;
 
-/// A sample on which cases are tried, one at a time.
+/// Runs cases on one sample, one at a time.
 #[derive(Debug)]
 pub struct Bench {
     sample: Sample,
@@ -30,12 +31,12 @@ pub struct Bench {
     others: Vec<Node>,
     /// The configs of the sample, and those that were acknowledged during the case.
     configs: Vec<Question>,
-    /// Tables and journals that a start of the undamaged folder removes too.
+    /// Tables and journals that are also removed when a node starts with the intact directory.
     obsolete: Vec<PathBuf>,
 }
 
 impl Bench {
-    /// Tries the sample without a fault: the node must serve everything.
+    /// Runs the sample without a fault: the node must serve all data.
     pub async fn new(sample: Sample, patience: Duration) -> anyhow::Result<Self> {
         let mut bench = Self {
             node: Node::new(sample.spec.clone()),
@@ -66,7 +67,7 @@ impl Bench {
         &self.sample
     }
 
-    /// Traces a start up to its first write, and returns the faults of its system calls.
+    /// Traces startup until the first write, and returns the possible faults of its system calls.
     pub async fn calls_of_a_start(&mut self) -> anyhow::Result<Vec<Fault>> {
         self.begin(&self.sample.image().clone())?;
         self.node.spec.wrapper = strace::beside(&["-e", "trace=%file,%desc"], &self.trace());
@@ -83,7 +84,7 @@ impl Bench {
         Ok(faults)
     }
 
-    /// Puts the sample back, causes the fault, and watches the node.
+    /// Restores the sample, injects the fault, and observes the node.
     pub async fn try_case(&mut self, case: &Case, seed: u64) -> anyhow::Result<Seen> {
         let mut image = self.sample.image().clone();
         let mut seen = match &case.fault {
@@ -109,13 +110,13 @@ impl Bench {
         Ok(seen)
     }
 
-    /// Moves the folder and the log of the last case to `directory`.
+    /// Moves the data directory and the log of the last case to `directory`.
     pub fn keep(&self, directory: &Path) -> std::io::Result<()> {
         fs::rename(&self.node.spec.directory, directory)?;
         fs::create_dir(&self.node.spec.directory)
     }
 
-    /// One start with the fault, and one without.
+    /// Starts the node once with the fault, and once without.
     async fn try_passing(&mut self, fault: &Fault) -> anyhow::Result<Seen> {
         let serves = |start: &Start| matches!(start.served, Served::Configs(_) | Served::Everything);
         let mut forbidden = None;
@@ -161,7 +162,8 @@ impl Bench {
         })
     }
 
-    /// Starts the node until it stays. A lone node that stays is started once more, since it must go on serving.
+    /// Restarts the node until it keeps running. A single node is then restarted once more, since it must continue to
+    /// serve.
     async fn try_damage(&mut self, image: &Image, path: &Path) -> anyhow::Result<Seen> {
         let is_lone = self.others.is_empty();
         let table = image
@@ -212,7 +214,7 @@ impl Bench {
         Ok(seen)
     }
 
-    /// Runs `rnacos recover inspect` on the damaged folder.
+    /// Runs `rnacos recover inspect` on the corrupt directory.
     async fn inspect(&self, image: &Image, path: &Path) -> anyhow::Result<Inspection> {
         image.write(self.folder())?;
         let spec = &self.node.spec;
@@ -239,7 +241,8 @@ impl Bench {
         })
     }
 
-    /// Starts the node and asks it again and again: until it ends, gives a wrong answer, `is_enough` or time is up.
+    /// Starts the node and polls it until it exits, returns a wrong response, `is_enough` returns true, or the timeout
+    /// expires.
     async fn watch(
         &mut self,
         wrapper: Vec<OsString>,
@@ -273,7 +276,7 @@ impl Bench {
 
     /// Reads everything once, and publishes a config.
     async fn ask(&mut self, client: &mut Client) -> Served {
-        // A member may be behind until it says that it is healthy.
+        // A member may lag until it reports that it is healthy.
         if !self.others.is_empty() {
             match client.call("GET", "/health").await {
                 Outcome::Done(Reply { status: 200, .. }) => {}
@@ -324,7 +327,8 @@ impl Bench {
         Ok(start)
     }
 
-    /// Puts all folders back, and starts the other nodes. They would recognise an older folder of only one node.
+    /// Restores all data directories, and starts the other nodes. They would detect it if only one node had an older
+    /// directory.
     fn begin(&mut self, image: &Image) -> anyhow::Result<()> {
         self.configs.clone_from(&self.sample.configs);
         for (other, (spec, image)) in self.others.iter_mut().zip(&self.sample.others) {
@@ -361,7 +365,7 @@ fn is_same(bytes: Vec<u8>, content: &Content) -> bool {
     bytes.len() as u64 == content.length && bytes.starts_with(&content.used)
 }
 
-/// The command to put before a server's own, so that the rights of files hold for it; `None` if there is none.
+/// Returns a wrapper command that makes file permissions apply to the server, or `None` if none is available.
 #[must_use]
 pub fn without_privileges() -> Option<Vec<OsString>> {
     const DROPPED: &str = "-dac_override,-dac_read_search";

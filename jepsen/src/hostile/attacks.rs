@@ -1,5 +1,5 @@
-//! The attacks on the gRPC port. Each comes from its own loopback address, so that the log can distinguish them. The
-//! attackers respect no limits and do not evaluate answers.
+//! Attacks on the gRPC port. Each uses its own loopback address, so that the log can distinguish them. The attackers
+//! respect no limits and ignore responses.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -51,7 +51,7 @@ pub(super) struct Stage {
     pub(super) until: Instant,
     /// Number of connections that send nothing.
     pub(super) silent: usize,
-    /// A config that changes all the time.
+    /// A config that changes continuously.
     pub(super) busy_key: String,
     pub(super) done: Arc<AtomicU64>,
 }
@@ -186,7 +186,7 @@ impl Stage {
         raw.send(&bytes).await
     }
 
-    /// Listens to a config that changes all the time, and sends many queries, but reads no answers.
+    /// Listens to a config that changes continuously, and sends many queries, but never reads the responses.
     async fn never_read(&self) -> io::Result<()> {
         let mut raw = Raw::registered(self.from, self.to, false).await?;
         let listen = format!(
@@ -206,7 +206,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Connections that stop in the middle of every possible step.
+    /// Opens connections that stall in the middle of every possible protocol step.
     async fn half_open(&self) -> io::Result<()> {
         let mut held = Vec::new();
         for _ in 0..20 {
@@ -239,7 +239,7 @@ impl Stage {
                 let stream = raw.stream();
                 let mut bytes = head(stream, UNARY, &[], false);
                 bytes.extend(data(stream, most.get(..60 << 10).unwrap_or_default(), false));
-                // This client ignores the flow control of HTTP/2. Half of a window is certainly available.
+                // This client ignores HTTP/2 flow control. Half of a window is guaranteed to be available.
                 if raw.send(&bytes).await.is_err() {
                     break;
                 }
@@ -266,9 +266,8 @@ impl Stage {
         let mut raw = Raw::registered(self.from, self.to, true).await?;
         let long = "x".repeat(64 << 10);
         for _ in 0..20 {
-            // In this order: an announced length of 11 MB; a list of 50,000 empty elements; deeply nested JSON; and a
-            // header of 64 KiB. After the loop a message on the stream announces 11 MB, too.
-            // stream.
+            // In order: a declared length of 11 MB; a list of 50,000 empty elements; deeply nested JSON; and a 64 KiB
+            // header. After the loop, a message on the stream also declares 11 MB.
             raw.ask(&[0, 0, 0xb0, 0, 0, 1, 2, 3], &[]).await?;
             let many = [
                 br#"{"configListenContexts":["#.as_slice(),
@@ -302,7 +301,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Sends messages of a peer without the token.
+    /// Sends peer messages without the cluster token.
     async fn pose_as_peer(&self, dice: &mut Dice) -> io::Result<()> {
         let mut raw = Raw::http2(self.from, self.to, true).await?;
         for path in ["Handshake", "Raft", "Call", "Raft", "Elsewhere"] {
@@ -386,7 +385,7 @@ const VALUES: &[&str] = &[
     "NaN",
 ];
 
-/// Creates a body: known field names with invalid values, sometimes incomplete or damaged.
+/// Generates a body with known field names and invalid values, sometimes truncated or corrupted.
 fn fuzzed(dice: &mut Dice) -> Vec<u8> {
     let mut json = String::from("{");
     for at in 0..dice.below(8) {

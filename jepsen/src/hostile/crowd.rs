@@ -1,4 +1,4 @@
-//! Many light clients that act like SDKs: they give up an attempt after 3 s, and try again a second later.
+//! Many lightweight clients that behave like SDKs: each attempt times out after 3 s and is retried a second later.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(super) fn address(number: u32) -> IpAddr {
     Ipv4Addr::from_bits(Ipv4Addr::new(127, 67, 0, 1).to_bits() + number / 64).into()
 }
 
-/// TLS for clients that trust this certificate. Each makes a full handshake, as after a restart.
+/// Returns a TLS connector that trusts this certificate. Each client performs a full handshake, as after a restart.
 pub(super) fn trusting(certificate: CertificateDer<'static>) -> anyhow::Result<TlsConnector> {
     let mut roots = RootCertStore::empty();
     roots.add(certificate)?;
@@ -40,7 +40,7 @@ pub(super) fn trusting(certificate: CertificateDer<'static>) -> anyhow::Result<T
     Ok(Arc::new(config).into())
 }
 
-/// Connects with TLS, and listens to a config with a login. Returns the client and the number of its failed attempts.
+/// Connects with TLS, and listens to a config with credentials. Returns the client and its number of failed attempts.
 pub(super) async fn listener(
     number: u32,
     http: SocketAddr,

@@ -1,4 +1,4 @@
-//! Well-behaved clients, which check every answer.
+//! Well-behaved clients, which check every response.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -143,7 +143,7 @@ async fn one_change(
     let late = |what: &str| format!("{what}: timed out after {} s", PATIENCE.as_secs());
     let words = |error: CallError| error.to_string();
     listen(listener, key, last).await.map_err(words)?;
-    // A push about an earlier change may still have arrived.
+    // A push for an earlier change may have arrived in the meantime.
     let _rung = timeout(Duration::from_millis(1), told.notified()).await;
     let begun = Instant::now();
     let wrote = timeout(PATIENCE, publish(writer, key, next)).await;

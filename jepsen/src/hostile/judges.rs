@@ -13,7 +13,7 @@ use crate::verdict::Durations;
 
 /// Pause between two rounds.
 const PACE: Duration = Duration::from_millis(40);
-/// Number of configs that are used in turn. The Go SDK refuses more than a few reads of one config a second.
+/// Number of configs, used round-robin. The Go SDK rate-limits reads of one config to a few per second.
 const CONFIGS: u64 = 20;
 
 /// An SDK with a client named `judge`.
@@ -21,13 +21,13 @@ pub(super) struct Judge {
     pub(super) sdk: Sdk,
 }
 
-/// What a judge has seen of its requests.
+/// The measured results of an SDK client's requests.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     pub(super) reads: Durations,
     pub(super) writes: Durations,
     pub(super) errors: Vec<String>,
-    /// For each publish, when it began after the first, and how long it took.
+    /// For each publish: its start time relative to the first publish, and its latency.
     course: Vec<(Duration, Duration)>,
 }
 
@@ -54,7 +54,7 @@ impl Judge {
         Ok(Judge { sdk })
     }
 
-    /// Publishes and reads configs with the client `judge`, for as long as `goes_on` says.
+    /// Publishes and reads configs with the client `judge` while `goes_on` returns true.
     pub(super) async fn work(&self, mut goes_on: impl FnMut(u64) -> bool) -> Seen {
         let (mut seen, first) = (Seen::default(), Instant::now());
         for round in (0..).take_while(|round| goes_on(*round)) {
@@ -83,7 +83,7 @@ impl Judge {
         seen
     }
 
-    /// When its subscriber got each list, and the length of that list.
+    /// Returns the arrival time and the length of each instance list that the subscriber received.
     fn lists(&self) -> Vec<(Instant, usize)> {
         let events = self.sdk.events().into_iter();
         events
@@ -91,12 +91,13 @@ impl Judge {
             .collect()
     }
 
-    /// Length of the last list of its subscriber.
+    /// Returns the length of the last instance list that the subscriber received.
     pub(super) fn listed(&self) -> usize {
         self.lists().last().map_or(0, |(_, length)| *length)
     }
 
-    /// For how long its subscriber has had fewer than `all` instances since a moment, and the length of the shortest list.
+    /// Returns how long the subscriber has had fewer than `all` instances after `since`, and the length of the shortest
+    /// list.
     pub(super) fn short_since(&self, since: Instant, all: usize) -> (Duration, usize) {
         let lists = self.lists();
         let ends = lists.iter().skip(1).map(|(at, _)| *at).chain([Instant::now()]);

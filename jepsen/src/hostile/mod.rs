@@ -1,8 +1,8 @@
 //! Hostile input over gRPC: many attacks on one server at the same time, while well-behaved clients use it.
 //!
-//! The scenario passes under three conditions. Every request of the well-behaved clients gets a correct answer in
-//! time. The memory of the server after the second round is the same as after the first. The log names each attacker,
-//! but not too often.
+//! The scenario passes if three conditions are met. Every request of the well-behaved clients gets a correct response
+//! in time. The server uses the same amount of memory after the second round as after the first. The log names each
+//! attacker, but is rate-limited.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -42,7 +42,7 @@ pub struct Plan {
     pub only: Vec<String>,
     /// Number of connections that send nothing.
     pub silent: usize,
-    /// Time within which 99 of 100 requests of the well-behaved clients must be answered during the attacks.
+    /// Maximum p99 latency of the well-behaved clients during the attacks.
     pub p99_max: Duration,
 }
 
@@ -56,12 +56,12 @@ const RSS_MAX_MIB: u64 = 768;
 const GROWTH_MAX_MIB: u64 = 24;
 /// Maximum number of log lines about one attacker per minute.
 const LINES_MAX: usize = 4;
-/// Data id of a large config, for clients that send many queries and read no answers.
+/// Data ID of a large config, for clients that send many queries and never read the responses.
 const LARGE_KEY: &str = "large";
 const LARGE_BYTES: usize = 512 << 10;
 /// Interval between two measurements of the server's memory.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Maximum time from SIGTERM to the end of the server: slightly more than its timeout for open requests.
+/// Maximum time from SIGTERM until the server exits: slightly more than its timeout for in-flight requests.
 const END_PATIENCE: Duration = Duration::from_secs(15);
 
 /// Names of all attacks.

@@ -47,8 +47,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Repeatedly sends batches with many more instances than allowed, and batches at the limit. They are larger than
-    /// the windows of HTTP/2. So this attack must respect flow control; otherwise the server would not read them.
+    /// Repeatedly sends batches far above the instance limit, and batches at the limit. They exceed the HTTP/2 flow
+    /// control windows, so this attack must respect flow control, or the server would not read them.
     pub(super) async fn large_batches(&self) -> io::Result<()> {
         let opened = timeout(PATIENCE, Sdk::open(self.to, Arc::new(|_| {}))).await;
         let mut sdk = opened
@@ -72,7 +72,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Subscribes to and queries one unknown service after the other.
+    /// Subscribes to and queries a series of unknown services.
     pub(super) async fn subscribe(&self, dice: &mut Dice) -> io::Result<()> {
         let mut raw = Raw::registered(self.from, self.to, true).await?;
         let salt = dice.roll();
@@ -129,7 +129,7 @@ fn instance(number: usize) -> Instance<'static> {
     }
 }
 
-/// Changes the metadata of its instance, and checks that lists show the change.
+/// A well-behaved client: changes the metadata of its instance, and checks that instance lists reflect the change.
 pub(super) async fn over_naming(http: SocketAddr, key: String, diary: Arc<Diary>) {
     let mut version = 0_u64;
     while diary.goes_on() {
@@ -177,7 +177,7 @@ async fn register(sdk: &mut Sdk, key: &str, version: u64) -> Result<(), CallErro
     understood::<InstanceResponse<'_>>(&answer).map(drop)
 }
 
-/// The version in the metadata of the service's only instance; all versions if there are more instances.
+/// Returns the version in the metadata of the service's only instance, or all versions if there are several instances.
 async fn query(sdk: &mut Sdk, key: &str) -> Result<String, CallError> {
     let request = ServiceQueryRequest {
         service_name: key.into(),

@@ -1,7 +1,7 @@
-//! Overload without malice: a flood, a leak, a storm, and a proxy that dies.
+//! Non-malicious overload: a request flood, a connection leak, a reconnect storm, and a proxy crash.
 //!
-//! Three nodes get 0.4 of a processor each. Released SDKs work on the leader meanwhile, and judge. In every case they must get
-//! only right answers, and the cluster must keep its leader.
+//! Each of three nodes is limited to 0.4 CPU. Released SDKs use the leader during the overload and act as probes. In
+//! every case they must get only correct responses, and the leader must not change.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -32,11 +32,11 @@ pub const CASES: [&str; 5] = ["reads", "writes", "leak", "storm", "proxy"];
 
 const CORES: f64 = 0.4;
 const PASSWORD: &str = "correct-horse-9";
-/// Connections of a flood.
+/// Number of connections in a flood.
 const FLOOD_CONNECTIONS: &str = "2000";
-/// Limit of connections in the case `leak`.
+/// Connection limit in the `leak` case.
 const CONNECTIONS_MAX: usize = 120;
-/// Providers behind the proxy, and the address from which it connects.
+/// Number of providers behind the proxy, and the source address of the proxy.
 const PROVIDERS: u16 = 240;
 const PROXY: &str = "127.0.66.200";
 /// Time after which a client of the storm counts as not served.
@@ -47,17 +47,17 @@ const STORM_WITHIN: Duration = Duration::from_secs(120);
 pub struct Plan {
     /// One of [`CASES`].
     pub case: String,
-    /// Folder of the built SDKs.
+    /// Directory of the built SDKs.
     pub sdks: PathBuf,
     /// Duration of a flood.
     pub flooded: Duration,
     /// Number of clients in the storm.
     pub clients: u32,
-    /// Time within which 99 of 100 requests of the judges must be answered during a flood.
+    /// Maximum p99 latency of the SDK probes during a flood.
     pub p99_max: Duration,
 }
 
-/// What the cases work with.
+/// State shared by the cases.
 struct Scene<'a> {
     plan: &'a Plan,
     folder: &'a Path,
@@ -86,7 +86,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
             login.clone(),
         )
         .await?;
-        // The first requests load classes.
+        // Warm up: the first requests load Java classes.
         judge.work(|round| round < 20).await;
         judges.push(judge);
     }
@@ -147,7 +147,7 @@ impl<'a> Scene<'a> {
                 ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ],
             "proxy" => vec![("RNACOS_NAMING_KEEP_LOST", PROXY)],
-            // wrk cannot choose its address, so it names one as a proxy would.
+            // wrk cannot choose its source address, so it sends one in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
         let mut specs = Cluster::specs(server, shares.len(), folder)?;
@@ -172,7 +172,7 @@ impl<'a> Scene<'a> {
         Ok(Scene {
             plan,
             folder,
-            // The founder leads. An election would be reported.
+            // The bootstrap node is the leader. An election would be reported as a violation.
             leader: cluster.addresses()[0],
             cluster,
             certificate: made.cert,
@@ -233,7 +233,8 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// A Java program makes a new client for each call, until the node is full. Then other applications start.
+    /// A Java program creates a new client for each call, until the node reaches its connection limit. Then other
+    /// applications start.
     async fn leak(&mut self) -> anyhow::Result<()> {
         let leaking = sdk::Sdk::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
         let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
@@ -246,7 +247,7 @@ impl<'a> Scene<'a> {
             clients += 1;
             let name = clients.to_string();
             leaking.connect(&name, &[self.leader], json!({})).await?;
-            // The last one fails.
+            // The last client fails to connect.
             drop(
                 leaking
                     .call(&name, json!({"op": "get", "dataId": "a", "group": GROUP}))
@@ -272,7 +273,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Clients with TLS and logins return within one second, a third of them to each node.
+    /// Clients with TLS and credentials reconnect within one second, a third of them to each node.
     async fn storm(&mut self) -> anyhow::Result<()> {
         let form = format!("username=nacos&password={PASSWORD}");
         let Outcome::Done(login) = Client::new(self.leader, PATIENCE)
@@ -322,7 +323,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// `haproxy` is killed and started again. Providers and subscribers are behind it.
+    /// Kills and restarts `haproxy`, through which providers and subscribers connect.
     async fn proxy(&mut self) -> anyhow::Result<()> {
         let front = SocketAddr::new(self.leader.ip(), ports::pairs(1)?[0]);
         let mut text = format!(
@@ -399,7 +400,7 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The highest term of a node.
+    /// Returns the highest term of any node.
     async fn term(&self) -> anyhow::Result<u64> {
         let mut highest = 0.0_f64;
         for http in self.cluster.addresses() {
@@ -408,7 +409,7 @@ impl<'a> Scene<'a> {
         Ok(format!("{highest}").parse()?)
     }
 
-    /// Number of connections that SDKs have made to the leader.
+    /// Returns the number of connections that SDKs have set up with the leader.
     async fn setups(&self) -> anyhow::Result<f64> {
         self.metric(self.leader, "rnacos_grpc_setups_total{result=\"registered\"}")
             .await
@@ -420,7 +421,7 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// A program from the search path, with its output in the folder.
+/// Runs a program from `PATH`, writing its output to `folder`.
 fn program(folder: &Path, name: &str, arguments: &[&str]) -> Program {
     Program {
         path: name.into(),

@@ -1,6 +1,6 @@
-//! Writes HTTP/2, gRPC and protobuf byte by byte, so that errors can be included on purpose.
+//! Encodes HTTP/2, gRPC and protobuf byte by byte, so that messages can be deliberately malformed.
 //!
-//! Nothing here evaluates answers. They are read and discarded, or deliberately not read.
+//! This module does not parse responses. They are read and discarded, or deliberately left unread.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,7 +12,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-/// Time without progress after which the server counts as no longer reading the connection.
+/// Time without progress after which the server is assumed to have stopped reading the connection.
 const WRITE_PATIENCE: Duration = Duration::from_secs(2);
 /// Maximum size of an HTTP/2 frame unless the server allows more.
 const FRAME_BYTES: usize = 16_384;
@@ -33,7 +33,7 @@ pub(super) const UNARY: &str = "/Request/request";
 /// Path of the stream on which a client registers.
 pub(super) const STREAM: &str = "/BiRequestStream/requestBiStream";
 
-/// A connection on which any bytes can be sent. It is closed when this is dropped.
+/// A connection for sending arbitrary bytes. It is closed on drop.
 #[derive(Debug)]
 pub(super) struct Raw {
     out: OwnedWriteHalf,
@@ -52,7 +52,7 @@ impl Drop for Raw {
 }
 
 impl Raw {
-    /// Connects from an address of its own on loopback, without sending anything.
+    /// Connects from a dedicated loopback address, without sending anything.
     pub(super) async fn open(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
         let socket = TcpSocket::new_v4()?;
         if !reads {
@@ -79,7 +79,7 @@ impl Raw {
         })
     }
 
-    /// Connects and begins HTTP/2 correctly.
+    /// Connects and sends a valid HTTP/2 preface.
     pub(super) async fn http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
         let mut raw = Raw::open(from, to, reads).await?;
         let mut hello = PREFACE.to_vec();
@@ -113,7 +113,7 @@ impl Raw {
     /// Sends these bytes unchanged.
     ///
     /// # Errors
-    /// The server has closed the connection, or does not read.
+    /// Fails if the server has closed the connection or stopped reading.
     pub(super) async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         timeout(WRITE_PATIENCE, self.out.write_all(bytes))
             .await
@@ -128,7 +128,7 @@ impl Raw {
         self.send(&bytes).await
     }
 
-    /// Number of the next stream.
+    /// Returns the next stream ID.
     pub(super) fn stream(&mut self) -> u32 {
         self.next_stream += 2;
         self.next_stream - 2
@@ -144,11 +144,11 @@ pub(super) fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8>
     bytes
 }
 
-/// Encodes the headers of a request. Names and values are shorter than 128 bytes, except one that is too long on
-/// purpose.
+/// Encodes the headers of a request. Names and values are shorter than 128 bytes, except for one that is deliberately
+/// too long.
 pub(super) fn head(stream: u32, path: &str, headers: &[(&str, &str)], end: bool) -> Vec<u8> {
-    // Literal fields without indexing. The names of path, authority and content type are given by their numbers in
-    // the static table.
+    // Literal fields without indexing. The names `:path`, `:authority` and `content-type` are referenced by their
+    // static table indexes.
     let mut block = vec![0x83, 0x86];
     literal(&mut block, &[0x04], path);
     literal(&mut block, &[0x01], "server");
@@ -171,12 +171,12 @@ pub(super) fn head(stream: u32, path: &str, headers: &[(&str, &str)], end: bool)
     bytes
 }
 
-/// Frame that resets a stream.
+/// Encodes an `RST_STREAM` frame.
 pub(super) fn reset(stream: u32) -> Vec<u8> {
     frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes())
 }
 
-/// Frame with data of a stream.
+/// Encodes stream data as HTTP/2 `DATA`.
 pub(super) fn data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(content.len() + 64);
     let mut pieces = content.chunks(FRAME_BYTES).peekable();
@@ -228,7 +228,7 @@ pub(super) fn zeros_in_gzip(count: usize) -> Vec<u8> {
     let mut bytes = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
     bytes.extend(bits.bytes);
     bytes.push(u8::try_from(bits.pending & 0xff).unwrap_or_default());
-    // Checksum and length are wrong. A server that notices this has already decompressed everything.
+    // The checksum and length are wrong. By the time a server detects this, it has already decompressed everything.
     bytes.extend([0; 8]);
     bytes
 }
@@ -241,7 +241,7 @@ struct Bits {
 }
 
 impl Bits {
-    /// Writes bits beginning with the lowest.
+    /// Writes bits, least significant first.
     fn push(&mut self, bits: u32, count: u32) {
         self.pending |= bits << self.count;
         self.count += count;
@@ -253,7 +253,7 @@ impl Bits {
         }
     }
 
-    /// Writes a Huffman code, beginning with its highest bit.
+    /// Writes a Huffman code, most significant bit first.
     fn push_code(&mut self, code: u32, count: u32) {
         (0..count).rev().for_each(|bit| self.push((code >> bit) & 1, 1));
     }

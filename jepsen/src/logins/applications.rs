@@ -24,16 +24,16 @@ use crate::upgrade::RETRIED_FOR;
 use crate::verdict::{Durations, Report};
 
 const SERVICE: &str = "logins";
-/// Numbers of the applications: first those over HTTP, then those over gRPC, then the idle one.
+/// Application counts, in numbering order: HTTP applications first, then gRPC applications, then the idle one.
 const OVER_HTTP: u32 = 3;
 const OVER_GRPC: u32 = 3;
 const ALL: u32 = OVER_HTTP + OVER_GRPC + 1;
 /// Pause between two requests of an application.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Time for which a restarted application keeps the connections of the old and the new process. The new one takes
-/// over the instance meanwhile.
+/// How long the old and new connections of a restarted application overlap. The new process takes ownership of the
+/// instance during this time.
 const OVERLAP: Duration = Duration::from_millis(500);
-/// Timeout of a call over gRPC.
+/// Timeout of a gRPC call.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Access token that the applications send.
@@ -81,8 +81,8 @@ fn agent_of(application: u32) -> String {
     format!("application-{application}")
 }
 
-/// The application to which an entry of the server's list of clients without a login belongs. It is recognised by its
-/// name over HTTP, and by its address over gRPC.
+/// Maps an entry in the server's list of unauthenticated clients to its application. HTTP applications are identified
+/// by name, gRPC applications by address.
 pub(super) fn name_of(row: &Value) -> String {
     let text = |name: &str| row[name].as_str().unwrap_or_default().to_owned();
     if text("request").starts_with("gRPC") {
@@ -144,17 +144,17 @@ impl Applications {
         Ok(())
     }
 
-    /// The entries that the server should have for the applications.
+    /// Returns the entries that the server's list of unauthenticated clients should have for the applications.
     pub(super) fn without_login(&self) -> BTreeSet<String> {
         let http = (0..OVER_HTTP).map(agent_of);
         http.chain((OVER_HTTP..ALL).map(|number| address_of(number).to_string()))
             .collect()
     }
 
-    /// Gives all applications a login. Those that use gRPC are restarted with it.
+    /// Gives all applications credentials. The gRPC applications are restarted with them.
     pub(super) async fn log_in(&self, login: Login) {
         *self.world.login.write().unwrap_or_else(PoisonError::into_inner) = Some(login);
-        // After its pause each application finds the login, connects again, and closes the old connection.
+        // After its pause, each application picks up the credentials, reconnects, and closes the old connection.
         sleep((PAUSE + OVERLAP) * 3 * self.world.patience).await;
     }
 
@@ -195,7 +195,8 @@ fn missing(body: &str) -> Vec<u32> {
     (0..ALL).filter(|number| !listed.contains(number)).collect()
 }
 
-/// Repeatedly sends a beat for its instance, writes a config, reads it again, and checks the list.
+/// An HTTP application. Repeatedly sends a heartbeat for its instance, writes a config, reads it back, and checks the
+/// instance list.
 struct OverHttp {
     world: Arc<World>,
     number: u32,
@@ -234,7 +235,7 @@ impl OverHttp {
             let written = [key[0], key[1], ("content", &content)];
             self.ask("POST", loadtest::run::CONFIGS, &written).await;
             let read = self.ask("GET", loadtest::run::CONFIGS, &key).await;
-            // A follower may be behind the node that acknowledged the write, but must never return a content that was
+            // A follower may lag behind the node that acknowledged the write, but must never return content that was
             // not written.
             let is_content = |text: &str| text.parse::<u64>().is_ok_and(|read| read <= change);
             if read.as_deref().is_some_and(|text| !is_content(text)) {
@@ -264,7 +265,7 @@ impl OverHttp {
         }
     }
 
-    /// Asks the nodes in turn until one answers. Returns `None` if none did in time, or if the request was refused.
+    /// Tries each node until one responds. Returns `None` if none responded in time, or if the request was rejected.
     /// Both are reported as errors.
     async fn ask(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> Option<String> {
         let token = self.world.token();
@@ -302,17 +303,18 @@ impl OverHttp {
     }
 }
 
-/// Registers, subscribes and keeps its connection. If the connection breaks, it continues at the next node.
+/// A gRPC application. Registers, subscribes and keeps its connection open. If the connection breaks, it fails over to
+/// the next node.
 struct OverGrpc {
     world: Arc<World>,
     number: u32,
 }
 
-/// Why a call has no usable answer.
+/// The reason that a call failed.
 enum Failure {
     /// The connection is broken; a new one is needed.
     Broken,
-    /// The request was refused, for lack of a login or in spite of one.
+    /// The request was rejected, with or without credentials.
     Refused(String),
 }
 
@@ -358,7 +360,7 @@ impl OverGrpc {
         (registered.is_ok() && subscribed.is_ok()).then_some(sdk)
     }
 
-    /// Runs until the connection breaks or the login changes. Returns true if the login has changed.
+    /// Runs until the connection breaks or the credentials change. Returns true if the credentials have changed.
     async fn keep(&self, sdk: &mut Sdk, token: &str) -> bool {
         let config = format!("logins.{}", self.number);
         while !self.world.stops() {
@@ -394,8 +396,8 @@ impl OverGrpc {
     }
 }
 
-/// Sends one request. If the answer asks to try again, the connection counts as broken, since SDKs then use the next
-/// node.
+/// Sends one request. If the response asks for a retry, the connection counts as broken, since SDKs then fail over to
+/// the next node.
 async fn ask<M: Message>(sdk: &mut Sdk, message: &M, token: &str) -> Result<(), Failure> {
     let frame = request_frame(message, &[("accessToken", token)], "");
     let answer = timeout(ANSWERED_WITHIN, sdk.call(frame)).await;

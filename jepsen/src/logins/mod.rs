@@ -1,6 +1,6 @@
-//! A cluster of an older version is upgraded while applications use it without a password. Then an administrator is
-//! created, the applications without a login are found, they get one, and logins become mandatory. No application may
-//! be refused at any point.
+//! Upgrades a cluster of an older version while applications use it without credentials. Then creates an administrator,
+//! finds the unauthenticated applications, gives them credentials, and enforces authentication. No application may be
+//! rejected at any point.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ const PASSWORD: &str = "correct horse battery";
 const ADMINISTRATOR: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
 /// User of the applications.
 const APPLICATION: &str = "application";
-/// Maximum time until the server lists an idle connection without a login.
+/// Maximum time until the server lists an idle unauthenticated connection.
 const NOTED_WITHIN: Duration = Duration::from_secs(5);
 /// Time for which the applications run after each step.
 const WATCHED_FOR: Duration = Duration::from_secs(5);
@@ -36,11 +36,11 @@ const WATCHED_FOR: Duration = Duration::from_secs(5);
 pub struct Plan {
     /// Binary of the older version.
     pub from: PathBuf,
-    /// Factor for the timeouts of answers on slow machines.
+    /// Multiplier for request timeouts on slow machines.
     pub patience: u32,
 }
 
-/// Upgrades the cluster, creates the users, makes logins mandatory, and restarts every node once more.
+/// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("logins");
     let mut cluster = Cluster::on_loopback(&plan.from, NODES, scratch.path()).await?;
@@ -90,8 +90,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     Ok(report)
 }
 
-/// Stops a node with SIGTERM and starts it again. The check whether it serves has no login, so any answer is
-/// sufficient.
+/// Stops a node with SIGTERM and restarts it. The readiness check is unauthenticated, so any response is sufficient.
 async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
     anyhow::ensure!(
         node.terminate(HEAL_PATIENCE).await?.is_some(),
@@ -115,13 +114,13 @@ async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
     }
 }
 
-/// Milliseconds since 1970, as in the answers of the servers.
+/// Returns the Unix time in milliseconds, as used in server responses.
 fn wall_ms() -> i64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// The first administrator, logged in at one node.
+/// The first administrator, logged in to one node.
 struct Administrator {
     client: Client,
     token: String,
@@ -147,7 +146,7 @@ impl Administrator {
         }
     }
 
-    /// Token of a user. All users have the same password here.
+    /// Returns the token of a user. All users in this scenario have the same password.
     async fn token_of(&mut self, user: &str) -> anyhow::Result<String> {
         let form = encode(&[("username", user), ("password", PASSWORD)]);
         let Outcome::Done(reply) = self.client.post("/nacos/v1/auth/login", &form).await else {
@@ -171,7 +170,7 @@ impl Administrator {
         }
     }
 
-    /// Applications that would have been refused since then if logins had been mandatory.
+    /// Returns the applications that would have been rejected since `since_ms` if authentication had been enforced.
     async fn without_login(&mut self, since_ms: i64) -> anyhow::Result<BTreeSet<String>> {
         let path = "/nacos/v3/console/rnacos/access/observed";
         let answer = self.ask("GET", path, &[]).await?;
@@ -197,7 +196,7 @@ impl Administrator {
         Ok(())
     }
 
-    /// `force` is needed because the server has still listed applications without a login in the last hours.
+    /// `force` is needed because the server has seen unauthenticated applications within the last few hours.
     async fn require_logins(&mut self) -> anyhow::Result<()> {
         let path = "/nacos/v3/console/rnacos/access/required";
         self.ask("PUT", path, &[("required", "true"), ("force", "true")])

@@ -1,4 +1,4 @@
-//! The three-node example of the announcement, exactly as written there, for instances.
+//! Runs the three-node example from the r-nacos announcement verbatim, and checks instance replication.
 
 use std::path::Path;
 use std::time::Duration;

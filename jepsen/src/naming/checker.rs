@@ -1,30 +1,31 @@
 //! Checks the record of a naming run. This is a pure function of the record. The rules, with their exceptions:
 //!
-//! - **Losses.** A node knows a registration once it has shown it, or once nothing was broken for [`QUIET`]. From then
-//!   on every list of this node has the instance, until the client ends it or the node dies. If a connection breaks
-//!   because its node dies, the instance must stay for `BROKEN_STAYS`, since the client registers again. A beat for an
-//!   instance that all nodes know is not answered with 20404.
+//! - **Losses.** A node knows a registration once it has listed it, or once there was no fault for [`QUIET`]. From then
+//!   on every list from this node must contain the instance, until the client ends the registration or the node dies.
+//!   If a connection breaks because its node dies, the instance must stay listed for `BROKEN_STAYS`, since the client
+//!   re-registers. A heartbeat for an instance that all nodes know must not return 20404.
 //!
-//!   Exceptions: registrations without an acknowledged beat for a third of their timeout, and those with a short
-//!   timeout, since a cut link can separate an instance from its beats for that long.
-//! - **Ghosts of deregistered instances.** Once a node has stopped showing the instance it does not show it again, and
-//!   after a quiet period no node shows it.
+//!   Exceptions: registrations without an acknowledged heartbeat for a third of their timeout, and those with a short
+//!   timeout, since a partition can block the heartbeats of an instance for that long.
+//! - **Ghosts of deregistered instances.** Once a node has stopped listing the instance it must not list it again, and
+//!   after a fault-free period no node may list it.
 //!
-//!   Exceptions until then: a registration of which the node had not heard before it ended, since its beginning and its
-//!   end may arrive by different ways after links are healed; a tombstone that was lost with its node; and a
-//!   deregistration within 50 ms of the answer to the last beat, if the nodes may be disconnected. Then only their
-//!   clocks tell which came last.
-//! - **Ghosts of dead clients.** A node that lacks the instance after a quiet period does not show it again. The
-//!   instance disappears after its timeout, and after faults the grace period is added.
+//!   Exceptions until then: a registration that the node had not received before it ended, since the registration and
+//!   the deregistration may arrive by different routes after a partition heals; a tombstone that was lost with its
+//!   node; and a deregistration within 50 ms of the last heartbeat response, if the nodes may be disconnected. In that
+//!   case only their clocks determine the order.
+//! - **Ghosts of dead clients.** A node that does not list the instance after a fault-free period must not list it
+//!   again. The instance expires after its timeout, plus the grace period after faults.
 //!
-//!   Exceptions: a request with an unknown outcome may still be carried out, and the records of a node that died before
-//!   the client are kept for the grace period.
-//! - **Emptiness.** If a service had several instances when a node died, the node does not list the service as empty
-//!   after its start, not even if all nodes had died. SDKs would drop all providers. The node may answer 503 instead.
-//! - **Stamps.** On one node the stamp of a service never falls, not even after a restart, and rises with every change.
-//!   Lists and pushes with the same stamp have the same content. Stamps pushed over one connection never fall.
-//! - **Availability.** A running node answers every registration, beat, deregistration and list within the client's
-//!   timeout, even if links are cut. Exceptions: nodes that are stopping, starting or paused.
+//!   Exceptions: a request with an unknown outcome may still be applied, and the records of a node that died before the
+//!   client are kept for the grace period.
+//! - **Empty lists.** If a service had several instances when a node died, the node must not list the service as empty
+//!   after its restart, even if all nodes had died. SDKs would drop all providers. The node may return 503 instead.
+//! - **Stamps.** On one node the version stamp of a service never decreases, even across a restart, and increases with
+//!   every change. Lists and pushes with the same stamp have the same content. Stamps pushed over one connection never
+//!   decrease.
+//! - **Availability.** A running node responds to every registration, heartbeat, deregistration and list query within
+//!   the client's timeout, even during a partition. Exceptions: nodes that are stopping, starting or paused.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,18 +33,17 @@ use super::record::{
     Asked, Doubt, Ending, Life, Micros, Record, SECOND, Seen, Shown, Troubles, Via, Way, What,
 };
 
-/// Time without faults after which all nodes know everything.
+/// Fault-free time after which all nodes have received all changes.
 pub const QUIET: Micros = 5 * SECOND;
 
 /// Time for which nodes keep the records of a lost node.
 pub const GRACE: Micros = 45 * SECOND;
 
-/// Time for which an instance must still be listed if its connection broke because its node died. It is shorter than
-/// the grace period, so it does not matter when the other nodes noticed the loss.
+/// How long an instance must remain listed if its connection broke because its node died. This is shorter than the
+/// grace period, so it does not matter when the other nodes detected the failure.
 const BROKEN_STAYS: Micros = 20 * SECOND;
 
-/// Maximum time after which a request without an answer may still be carried out. It is longer than any pause of a
-/// node.
+/// Maximum time after which a request without a response may still be applied. It is longer than any pause of a node.
 const LATE: Micros = 15 * SECOND;
 
 /// If a node dies within this time after an acknowledgement, the other nodes may not have received the change.
@@ -56,31 +56,31 @@ pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 /// Minimum timeout of registrations that are checked for losses.
 const SLOW: Micros = 20 * SECOND;
 
-/// Time that clients need to register again after all nodes were started. Until then the nodes must return the last
-/// known instances, or refuse to answer.
+/// Time that clients need to re-register after all nodes were started. Until then the nodes must return the last known
+/// instances, or reject the query.
 const REDO: Micros = 6 * SECOND;
 
-/// Minimum number of instances a service must have had for an empty list to count as an error. One or two may just
-/// have been ended by their clients.
+/// Minimum number of instances that a service must have had for an empty list to count as an error. One or two may just
+/// have been removed by their clients.
 const THERE_MIN: usize = 3;
 
 /// Time for which a node may be slow after a pause.
 const WAKING: Micros = SECOND;
 
-/// Maximum difference of the nodes' wall clocks. Disconnected nodes order requests by these clocks. On one machine
-/// they differ by milliseconds, since each counts whole milliseconds from its own start.
+/// Maximum skew between the nodes' wall clocks. Disconnected nodes order requests by these clocks. On one machine they
+/// differ by milliseconds, since each counts whole milliseconds from its own start.
 const CLOSE: Micros = 50_000;
 
 /// Results of the check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
-    /// Broken promises.
+    /// Violated guarantees.
     pub violations: Vec<String>,
     /// Number of lists that were checked for a lost instance.
     pub judged_present: usize,
     /// Number of lists that were checked for an instance that had ended.
     pub judged_absent: usize,
-    /// Number of requests, by type, to nodes that were cut off from all others.
+    /// Number of requests, by type, to nodes that were isolated from all others.
     pub alone: BTreeMap<What, usize>,
 }
 
@@ -134,7 +134,7 @@ fn losses(
             continue;
         }
         let mut known: Option<Micros> = None;
-        // From then on every node knows the registration. Computed again after this node has died.
+        // From this time on, every node knows the registration. It is recomputed after this node dies.
         let taught = troubles.quiet_from(judged.acknowledged, QUIET) + QUIET;
         for seen in lists {
             if seen.answered >= judged.until {
@@ -170,7 +170,7 @@ fn losses(
                 }
             }
             let is_his = |shown: &Shown| shown.0 == judged.life.instance && shown.1 == judged.life.keeper;
-            // An earlier answer of this node has shown the registration, so later ones must show it, too.
+            // An earlier response from this node contained the registration, so later responses must contain it too.
             if known.is_none() && kept && seen.hosts.iter().any(is_his) && seen.asked >= judged.acknowledged {
                 known = Some(seen.asked);
             }
@@ -182,7 +182,7 @@ fn losses(
         else {
             continue;
         };
-        // The node may have asked another one about the instance. So the rule applies only if all nodes knew it.
+        // The node may have queried another node about the instance, so the rule applies only if all nodes knew it.
         let all_knew = taught <= end.asked && !troubles.any_dead(taught, end.asked);
         if all_knew && is_kept(judged.life, end.asked) {
             findings.violations.push(format!(
@@ -196,8 +196,7 @@ fn losses(
     }
 }
 
-/// Checks that a node does not list a service as empty after its start, if its instances had not been ended by their
-/// clients.
+/// Checks that a node does not list a service as empty after a restart, unless the clients had removed its instances.
 fn emptiness(
     record: &Record,
     troubles: &Troubles,
@@ -210,7 +209,7 @@ fn emptiness(
         let empty = lists
             .iter()
             .find(|seen| seen.asked >= started && seen.answered < started + REDO && seen.hosts.is_empty());
-        // If the node died again meanwhile, the start after that death is checked separately.
+        // If the node died again in the meantime, the restart after that failure is checked separately.
         let Some(empty) = empty.filter(|empty| !troubles.dead(node, started + 1, empty.asked)) else {
             continue;
         };
@@ -267,7 +266,7 @@ fn judge<'r>(record: &'r Record, troubles: &Troubles, life: &'r Life) -> Option<
     })
 }
 
-/// The first time from `from` on at which the client wanted the instance to end; `MAX` if there is none.
+/// Returns the first time at or after `from` at which the client tried to remove the instance; `MAX` if there is none.
 fn next_wish_to_end(record: &Record, life: &Life, from: Micros) -> Micros {
     let of_it = record
         .lives
@@ -281,7 +280,7 @@ fn next_wish_to_end(record: &Record, life: &Life, from: Micros) -> Micros {
         .unwrap_or(Micros::MAX)
 }
 
-/// True if acknowledged beats have kept the instance alive until `at`.
+/// Returns true if acknowledged heartbeats have kept the instance alive until `at`.
 fn is_kept(life: &Life, at: Micros) -> bool {
     if life.way == Way::Grpc {
         return true;
@@ -293,7 +292,7 @@ fn is_kept(life: &Life, at: Micros) -> bool {
             return at.saturating_sub(last) <= patience;
         }
         if kept.saturating_sub(last) > patience {
-            // After such a gap the instance may have expired. A later beat keeps it only from then on.
+            // After such a gap the instance may have expired. A later heartbeat keeps it alive only from then on.
             last = *kept;
             continue;
         }
@@ -306,16 +305,16 @@ fn is_kept(life: &Life, at: Micros) -> bool {
 #[derive(Debug, Clone, Copy)]
 struct Gone {
     instance: u32,
-    /// When the client had ended the instance.
+    /// When the client removed the instance.
     from: Micros,
-    /// From then on no node may show the instance; `MAX` if there is no such time.
+    /// Time from which no node may list the instance; `MAX` if there is no such time.
     nowhere: Micros,
     /// When the client requested the next registration; `MAX` if there was none.
     to: Micros,
-    /// True if the instance was deregistered and all nodes can know it. A node that has stopped showing it must then
-    /// not show it again, whatever is broken.
+    /// True if the instance was deregistered and all nodes can know this. A node that has stopped listing it must then
+    /// not list it again, regardless of faults.
     for_good: bool,
-    /// True if a request for the instance may still be carried out.
+    /// True if a request for the instance may still be applied.
     in_doubt: bool,
 }
 
@@ -404,8 +403,8 @@ fn gone(record: &Record, troubles: &Troubles, service: u32) -> Vec<Gone> {
         let in_doubt = record.doubts.iter().any(|doubt: &Doubt| {
             doubt.instance == life.instance && doubt.at + LATE >= end.asked && doubt.at <= to
         });
-        // Another node may have handled a beat just before. If the two nodes were disconnected, its record may have
-        // the higher stamp.
+        // Another node may have handled a heartbeat just before. If the two nodes were disconnected, its record may
+        // have the higher stamp.
         let hurried = life.answered.is_some_and(|answered| answered + CLOSE > end.asked)
             && troubles.quiet_from(end.asked.saturating_sub(QUIET), QUIET) + QUIET > end.asked;
         let in_doubt = in_doubt || (hurried && end.how == Ending::Deregistered);
@@ -482,7 +481,8 @@ fn stamps(node: usize, service: u32, lists: &[&Seen], findings: &mut Findings) {
     }
 }
 
-/// Checks that the stamps pushed over one connection never fall, and that one stamp of a node has one content.
+/// Checks that the stamps pushed over one connection never decrease, and that equal stamps from one node have equal
+/// content.
 fn pushes(record: &Record, troubles: &Troubles, findings: &mut Findings) {
     let mut last: BTreeMap<(u32, u32), i64> = BTreeMap::new();
     let mut contents: BTreeMap<(usize, u32, i64), &Seen> = BTreeMap::new();

@@ -1,8 +1,8 @@
-//! The clients of a naming run. Each has one instance and does what SDKs and their users do.
+//! The clients of a naming run. Each has one instance and simulates the behaviour of SDKs and their users.
 //!
-//! They know only what an SDK knows. After a failed request they try the next node. After a broken connection, or a
-//! beat that is answered with 20404, they register again. The record contains what they wanted and what they were
-//! told. Its last entries say which instances must exist at the end.
+//! The clients have only the information that an SDK has. After a failed request they try the next node. After a broken
+//! connection, or a heartbeat that returns 20404, they re-register. The record contains their requests and the
+//! responses. Its last entries determine which instances must exist at the end.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,14 +21,13 @@ use crate::api::{Client, Outcome, Reply};
 /// Services to which the instances belong.
 pub const SERVICES: u32 = 4;
 
-/// Timeout of a request. It is the same as in SDKs, and longer than a node waits for another one to which it
-/// forwards.
+/// Request timeout. It is the same as in SDKs, and longer than a node's timeout for forwarding a request.
 pub const PATIENCE: Duration = Duration::from_secs(4);
 
-/// Time between two beats or health checks. SDKs take 5 s; shorter intervals find more errors.
+/// Interval between heartbeats or health checks. SDKs use 5 s; shorter intervals find more bugs.
 const BEAT_MS: (u64, u64) = (600, 1200);
 
-/// Number of beats after which a client chooses its next step.
+/// Number of heartbeats after which a client chooses its next action.
 const BEATS: (u64, u64) = (4, 14);
 
 /// Time without an instance after a deregistration or the death of the client.
@@ -40,16 +39,16 @@ const NEXT_PAUSE: Duration = Duration::from_millis(50);
 /// Metadata key that identifies the registration to which a listed instance belongs.
 pub const KEEPER: &str = "keeper";
 
-/// Kinds of clients. They are assigned in turn.
+/// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Habit {
-    /// HTTP. Uses the same node as long as it answers.
+    /// HTTP. Uses the same node as long as it responds.
     Bound,
-    /// HTTP. Uses another node for each request.
+    /// HTTP. Uses a different node for each request.
     Roaming,
-    /// HTTP. Has a short timeout, dies at times, and uses another node for each request.
+    /// HTTP. Has a short timeout, occasionally dies, and uses a different node for each request.
     Mortal,
-    /// gRPC. Changes the node, dies or deregisters at times.
+    /// gRPC. Occasionally switches nodes, dies or deregisters.
     Connected,
 }
 
@@ -80,7 +79,7 @@ impl Habit {
 pub struct World {
     /// Record of the run.
     pub log: Arc<Log>,
-    /// HTTP addresses of the nodes, by position.
+    /// HTTP addresses of the nodes, by index.
     pub addresses: Vec<SocketAddr>,
     /// True once clients must bring their instance into its final state.
     pub settle: AtomicBool,
@@ -109,7 +108,7 @@ impl World {
     }
 }
 
-/// Next step of a client.
+/// The next action of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Whim {
     Stay,
@@ -142,7 +141,7 @@ pub(super) fn beats(dice: &mut Dice) -> u64 {
     dice.between(BEATS.0, BEATS.1)
 }
 
-/// Waits without an instance. When the run ends, half of the clients register at once.
+/// Waits without a registered instance. When the run ends, half of the clients register immediately.
 pub(super) async fn away(world: &World, dice: &mut Dice) -> bool {
     let back = dice.chance(50);
     let end = tokio::time::Instant::now() + between(dice, AWAY_MS);
@@ -190,12 +189,12 @@ struct HttpClient {
     dice: Dice,
     /// One HTTP client per node.
     clients: Vec<Client>,
-    /// Position of the node for the next request.
+    /// Index of the node for the next request.
     at: usize,
     request: Vec<u8>,
 }
 
-/// Outcome of a request that was sent to the nodes in turn.
+/// Outcome of a request that was tried on each node in turn.
 struct Tried {
     node: usize,
     sent: Micros,
@@ -278,7 +277,7 @@ impl HttpClient {
         keeper
     }
 
-    /// Sends one beat. Returns false if the servers do not know the instance.
+    /// Sends one heartbeat. Returns false if the servers do not know the instance.
     async fn beat(&mut self, keeper: u32) -> bool {
         let right = |body: &str| {
             let code = loadtest::naming::beat_code(body.as_bytes());
@@ -299,7 +298,7 @@ impl HttpClient {
 
     async fn deregister(&mut self, keeper: u32) {
         let asked = self.world.log.now();
-        // This is recorded before the request is sent: from then on no node must list the instance.
+        // Record this before sending the request: from then on, no node is required to list the instance.
         self.end(keeper, Ending::Deregistered, asked, None, self.at);
         let tried = self.try_all(What::Deregister, "", |body| body == "ok").await;
         let acknowledged = Some(self.world.log.now());
@@ -317,7 +316,7 @@ impl HttpClient {
         });
     }
 
-    /// Position of the node for a request: the same as before, or another one each time.
+    /// Returns the index of the node for a request: the same as before, or a different one each time.
     fn node(&mut self) -> usize {
         if self.habit != Habit::Bound {
             self.at = self.dice.below(self.clients.len());
@@ -325,14 +324,14 @@ impl HttpClient {
         self.at % self.clients.len()
     }
 
-    /// Sends the request to the nodes in turn until one answers as expected.
+    /// Tries the request on each node until one responds as expected.
     async fn try_all(&mut self, what: What, metadata: &str, is_right: impl Fn(&str) -> bool) -> Tried {
         let mut node = self.node();
         loop {
             let sent = self.world.log.now();
             let connections = self.clients[node].connections();
             let outcome = self.send(node, what, metadata).await;
-            // An idle connection may have been closed meanwhile. HTTP libraries then try again on a new one.
+            // An idle connection may have been closed in the meantime. HTTP libraries then retry on a new one.
             let was_idle = self.clients[node].connections() == connections
                 && matches!(outcome, Outcome::Unknown(_))
                 && self.world.log.now() - sent < SECOND;
@@ -355,7 +354,7 @@ impl HttpClient {
                 return Tried { node, sent, body };
             }
             sleep(NEXT_PAUSE).await;
-            // An SDK changes to the next node, and stays there.
+            // An SDK fails over to the next node, and stays there.
             node = (node + 1) % self.clients.len();
             self.at = node;
         }
@@ -378,7 +377,7 @@ impl HttpClient {
     }
 }
 
-/// True if a request for the instance may still be carried out at this time.
+/// Returns true if a request for the instance may still be applied at this time.
 #[must_use]
 pub fn is_in_doubt(doubts: &[Doubt], instance: u32, since: Micros) -> bool {
     doubts

@@ -1,5 +1,5 @@
-//! A client that uses gRPC. Its instance exists as long as its connection. It changes nodes, loses connections, dies
-//! and registers again.
+//! A gRPC client whose instance lives as long as its connection. It switches nodes, loses connections, dies and
+//! re-registers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +19,8 @@ use super::record::{End, Ending, Micros, SECOND, Way, What};
 /// Pause before the next node is tried.
 const NEXT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Time after the registration over a new connection until the old one is closed. Without faults the other nodes know
-/// the new registration by then. SDKs close the old connection first and register again within seconds.
+/// Time from registering on a new connection until the old one is closed. Without faults the other nodes have the new
+/// registration by then. SDKs close the old connection first and re-register within seconds.
 const OVERLAP: Duration = Duration::from_millis(500);
 
 /// A connection with a registered client.
@@ -133,7 +133,7 @@ impl GrpcClient {
                 Some(Held { sdk, node, keeper })
             }
             Err(why) => {
-                // The request may be carried out until the server notices that the connection is closed.
+                // The request may still be applied until the server detects that the connection is closed.
                 self.world.doubt(self.instance);
                 self.end(keeper, Ending::Broken, sent, None, node);
                 self.world.note(node, What::Register, Way::Grpc, sent, Some(why));
@@ -158,7 +158,7 @@ impl GrpcClient {
 
     async fn deregister(&mut self, mut held: Held) {
         let asked = self.world.log.now();
-        // This is recorded before the request is sent: from then on no node must list the instance.
+        // Record this before sending the request: from then on, no node is required to list the instance.
         self.end(held.keeper, Ending::Deregistered, asked, None, held.node);
         let outcome = self.ask(&mut held.sdk, DEREGISTER, held.keeper).await;
         let acknowledged = outcome.is_ok().then(|| self.world.log.now());

@@ -1,5 +1,6 @@
-//! Service registry under faults: clients register, send beats, change nodes, deregister and die, while servers are
-//! killed, paused and disconnected. A checker compares the lists with the instances that should exist.
+//! Tests the service registry under faults: clients register, send heartbeats, switch nodes, deregister and die, while
+//! servers are killed, paused and partitioned. A checker compares the instance lists with the instances that should
+//! exist.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -43,38 +44,38 @@ const EQUAL_WITHIN: Duration = Duration::from_secs(5);
 /// several attempts.
 const SETTLE_PATIENCE: Duration = Duration::from_secs(30);
 
-/// Minimum number of acknowledged registrations, beats and ends per second of the planned duration. Below it the run
-/// is void.
+/// Minimum number of acknowledged registrations, heartbeats and removals per second of the planned duration. With
+/// fewer, the run is inconclusive.
 const ACTS_PER_SECOND: usize = 5;
 
-/// Minimum number of requests that were answered by isolated nodes, if links were to be cut. Below it the run is
-/// void.
+/// Minimum number of requests served by isolated nodes, if partitions were requested. With fewer, the run is
+/// inconclusive.
 const ALONE_MIN: usize = 5;
 
 /// Parameters of a run.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Seed of faults, times and choices of the clients.
+    /// Seed for the faults, their timing and the clients' choices.
     pub seed: u64,
-    /// Duration of the part with faults.
+    /// Duration of the fault phase.
     pub duration: Duration,
     /// Number of nodes.
     pub nodes: usize,
     /// Groups of faults that must happen.
     pub faults: Vec<Group>,
-    /// Method to cut links.
+    /// How partitions are simulated.
     pub network: Kind,
-    /// Maximum time until a started server answers.
+    /// Maximum time until a started server responds.
     pub limits: Limits,
-    /// Factor for the time within which nodes must return the same lists.
+    /// Multiplier for the time within which nodes must return the same lists.
     pub patience: u32,
     /// Time for which the lists must stay unchanged at the end. [`REST`] is long enough for every late effect.
     pub rest: Duration,
-    /// Further environment variables of the servers.
+    /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
 }
 
-/// After this time nodes have dropped the records of lost nodes, so none of them may appear again.
+/// Time after which nodes have dropped the records of lost nodes, so that none of those records may reappear.
 pub const REST: Duration = Duration::from_micros(GRACE + QUIET);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
@@ -103,7 +104,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         "a new cluster serves instance lists after",
         millis(all_answer(&world, &mut readers, plan.limits.start).await?),
     );
-    // Answers before this point are not part of the run.
+    // Responses before this point are not part of the run.
     world.log.forget_requests();
     let told = Told::default();
     let observers = Tasks(observers::start(&world, &told));
@@ -149,8 +150,8 @@ impl Drop for Tasks {
 /// Lists of all services from one node.
 type Lists = BTreeMap<u32, Vec<Shown>>;
 
-/// After healing: all nodes must answer, then return the same lists, then the expected instances. Subscribers must
-/// have the same lists.
+/// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
+/// must have the same lists.
 async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Report) {
     world.settle.store(true, Ordering::Relaxed);
     let mut readers = readers(world);
@@ -215,7 +216,7 @@ fn readers(world: &World) -> Vec<Client> {
         .collect()
 }
 
-/// Waits until every node returns lists. A started node answers 503 until it has loaded the registry.
+/// Waits until every node returns lists. A started node returns 503 until it has loaded the registry.
 async fn all_answer(world: &World, readers: &mut [Client], patience: Duration) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     while let Err(why) = all_lists(world, readers).await {
@@ -289,8 +290,8 @@ async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Op
     };
     let (model, now) = (model(world), world.log.now());
     let doubts = world.log.read(|record| record.doubts.clone());
-    // A registration with an unknown outcome may have been carried out last. Then it is open which registration is
-    // shown.
+    // A registration with an unknown outcome may have been applied last. In that case either registration may be
+    // listed.
     let same = |shown: &[Shown], wanted: &[(u32, u32)]| {
         shown.len() == wanted.len()
             && shown
@@ -325,8 +326,8 @@ async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Op
     None
 }
 
-/// Checks the stamps of the final lists: a client that saw another content before, on any node, must not take the
-/// final one for an older one.
+/// Checks the stamps of the final lists: a client that saw different content earlier, on any node, must not mistake the
+/// final list for an older one.
 fn stamps_at_the_end(world: &World, report: &mut Report) {
     let wrong = world.log.read(|record| {
         let mut last: BTreeMap<(usize, u32), (i64, &[Shown])> = BTreeMap::new();
@@ -355,7 +356,7 @@ fn stamps_at_the_end(world: &World, report: &mut Report) {
     wrong.into_iter().for_each(|wrong| report.violate(wrong));
 }
 
-/// Adds the results of the checker to the report, and marks the run as void if too little happened.
+/// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
 fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
     let Findings {
         violations,
@@ -420,7 +421,7 @@ fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, rep
     report.demand(pushes > 0, || "no pushes were received".to_owned());
 }
 
-/// Duration of successful requests to running nodes.
+/// Latencies of successful requests to running nodes.
 fn latencies(record: &Record, what: What) -> Durations {
     let troubles = Troubles::new(&record.faults, &record.seen);
     let mut durations = Durations::default();

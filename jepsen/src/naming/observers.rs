@@ -1,4 +1,4 @@
-//! Observers: for each node a client that lists the services in turn, and a subscriber to all services.
+//! Observers: for each node, one client that polls the instance lists of all services, and one that subscribes to them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -18,7 +18,7 @@ use super::clients::{KEEPER, PATIENCE, SERVICES, World, service};
 use super::record::{Micros, Seen, Shown, Via, Way, What};
 use crate::api::{Client, Outcome, Reply};
 
-/// Pause between two lists from one node.
+/// Delay between two list queries to one node.
 const PACE: Duration = Duration::from_millis(15);
 
 /// Pause before a subscriber connects again.
@@ -30,7 +30,7 @@ const LOOK: Duration = Duration::from_millis(500);
 /// The last list that each subscriber received, by node and service.
 pub type Told = Arc<Mutex<BTreeMap<(usize, u32), Vec<Shown>>>>;
 
-/// Number of the last connection of a subscriber.
+/// Counter that assigns a number to each subscriber connection.
 static CONNECTIONS: AtomicU32 = AtomicU32::new(1);
 
 /// Starts the observers, which run until they are aborted.
@@ -45,7 +45,7 @@ pub fn start(world: &Arc<World>, told: &Told) -> Vec<JoinHandle<()>> {
     listing.chain(subscribing).collect()
 }
 
-/// Contents of a list.
+/// Returns the instances in a list.
 #[must_use]
 pub fn shown(listed: &Listed<'_>) -> Vec<Shown> {
     let mut shown: Vec<Shown> = listed
@@ -60,7 +60,7 @@ pub fn shown(listed: &Listed<'_>) -> Vec<Shown> {
     shown
 }
 
-/// Requests one list. The error describes an answer that is not a list.
+/// Requests one instance list. The error describes a response that is not a list.
 pub async fn list_once(
     world: &World,
     client: &mut Client,
@@ -143,7 +143,7 @@ async fn subscribe(world: &Arc<World>, node: usize, connection: u32, told: &Told
             subscribe: true,
             ..Default::default()
         };
-        // A push can arrive before the answer. In that case the push is newer.
+        // A push can arrive before the response. In that case the push is newer.
         let answer = timeout(PATIENCE, sdk.ask(&request)).await??;
         let answer: SubscribeServiceResponse<'_> = understood(&answer)?;
         let mut board = told.lock().unwrap_or_else(PoisonError::into_inner);

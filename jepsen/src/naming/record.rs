@@ -1,7 +1,7 @@
-//! Record of a naming run: what the clients did and saw, with times, and which faults were active.
+//! The record of a naming run: timestamped client requests and observations, and the active faults.
 //!
-//! Times are µs since the beginning of the run, all from the clock of the harness. A time taken before a request is
-//! sent and one taken after its answer was read enclose what the server did.
+//! Times are microseconds since the start of the run, all from the clock of the harness. A timestamp taken before a
+//! request is sent and one taken after its response is read bound the time at which the server executed it.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::chaos::history::{Broken, FaultSpan};
 
-/// µs since the beginning of the run.
+/// Microseconds since the start of the run.
 pub type Micros = u64;
 
 /// One second.
@@ -21,7 +21,7 @@ pub const SECOND: Micros = 1_000_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Way {
-    /// HTTP; the client sends beats without the instance's data.
+    /// HTTP; the client sends lightweight heartbeats without the instance data.
     Http,
     /// gRPC; the instance exists as long as the connection.
     Grpc,
@@ -33,13 +33,13 @@ pub enum Way {
 pub enum Ending {
     /// Deregistered by the client.
     Deregistered,
-    /// The client died: it sends no further beats, or its connection is closed.
+    /// The client died: it sends no more heartbeats, or its connection is closed.
     Died,
     /// The client has registered over another connection, and closed this one.
     Moved,
-    /// The connection broke, against the client's intention. The client registers again.
+    /// The connection broke unexpectedly. The client re-registers.
     Broken,
-    /// A beat was answered with 20404. The client registers again.
+    /// A heartbeat returned 20404. The client re-registers.
     Forgotten,
 }
 
@@ -52,11 +52,11 @@ pub struct End {
     pub asked: Micros,
     /// When a deregistration was acknowledged. For all other reasons it is the same as `asked`.
     pub acknowledged: Option<Micros>,
-    /// Position of the node that received the request.
+    /// Index of the node that received the request.
     pub node: usize,
 }
 
-/// A registration of an instance and the beats that kept it alive.
+/// A registration of an instance and the heartbeats that kept it alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Life {
     /// Unique number of the registration. It is part of the metadata, so lists show which registration they contain.
@@ -67,17 +67,17 @@ pub struct Life {
     pub service: u32,
     /// Protocol.
     pub way: Way,
-    /// Position of the node that acknowledged the registration, or was asked last.
+    /// Index of the node that acknowledged the registration, or that was tried last.
     pub node: usize,
     /// When the registration was first requested.
     pub asked: Micros,
     /// When the registration was acknowledged.
     pub acknowledged: Option<Micros>,
-    /// When each acknowledged beat was sent, in ascending order.
+    /// When each acknowledged heartbeat was sent, in ascending order.
     pub kept: Vec<Micros>,
-    /// When the newest of these beats was answered.
+    /// When the latest of these heartbeats was acknowledged.
     pub answered: Option<Micros>,
-    /// Timeout without beats after which the instance may be removed, in µs.
+    /// Heartbeat timeout after which the instance may be removed, in microseconds.
     pub expires: Micros,
     /// End of the registration, if it has ended.
     pub end: Option<End>,
@@ -89,7 +89,7 @@ pub struct Life {
 pub enum Via {
     /// Requested over HTTP.
     List,
-    /// Pushed over the connection with this number, or the answer to a subscription over it.
+    /// Pushed over the connection with this number, or returned in a subscription response on it.
     Push(u32),
 }
 
@@ -97,10 +97,10 @@ pub enum Via {
 /// health.
 pub type Shown = (u32, u32, bool);
 
-/// A list that was answered with 200 or pushed.
+/// An instance list that was returned with status 200 or pushed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Seen {
-    /// Position of the node.
+    /// Index of the node.
     pub node: usize,
     /// Number of the service.
     pub service: u32,
@@ -108,7 +108,7 @@ pub struct Seen {
     pub via: Via,
     /// When the list was requested; for a push, when it arrived.
     pub asked: Micros,
-    /// When the answer was read.
+    /// When the response was read.
     pub answered: Micros,
     /// Stamp of the list.
     pub stamp: i64,
@@ -122,7 +122,7 @@ pub struct Seen {
 pub enum What {
     /// Register.
     Register,
-    /// Beat, or health check over gRPC.
+    /// Heartbeat, or health check over gRPC.
     Beat,
     /// Deregister.
     Deregister,
@@ -130,10 +130,10 @@ pub enum What {
     List,
 }
 
-/// A request, and whether its answer was correct.
+/// A request, and whether its response was correct.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Asked {
-    /// Position of the node.
+    /// Index of the node.
     pub node: usize,
     /// Type of the request.
     pub what: What,
@@ -141,18 +141,18 @@ pub struct Asked {
     pub way: Way,
     /// When it was sent.
     pub asked: Micros,
-    /// When the request was answered or timed out.
+    /// When the response arrived or the request timed out.
     pub answered: Micros,
-    /// What was wrong; `None` if the answer was correct.
+    /// Description of the error; `None` if the response was correct.
     pub wrong: Option<String>,
 }
 
-/// A request for an instance that may be carried out at a later time, or never.
+/// A request for an instance that may be applied later, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Doubt {
     /// The instance.
     pub instance: u32,
-    /// When the client stopped waiting for the answer.
+    /// When the client stopped waiting for the response.
     pub at: Micros,
 }
 
@@ -171,7 +171,7 @@ pub struct Record {
     pub faults: Vec<FaultSpan>,
 }
 
-/// A record to which many tasks write.
+/// A record shared by many tasks.
 #[derive(Debug)]
 pub struct Log {
     begun: Instant,
@@ -179,7 +179,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// Creates an empty record that begins at the present time of the history of faults.
+    /// Creates an empty record with the same start time as the fault history.
     #[must_use]
     pub fn begin(begun: Instant) -> Self {
         Self {
@@ -188,7 +188,7 @@ impl Log {
         }
     }
 
-    /// Present time.
+    /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Micros {
         u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
@@ -260,16 +260,16 @@ impl Log {
         }
     }
 
-    /// Counters that are read during the run.
+    /// Calls `with` on the record, to read counters during the run.
     pub fn read<T>(&self, with: impl FnOnce(&Record) -> T) -> T {
         with(&self.write())
     }
 }
 
-/// If a started process has not answered a list after this time, it no longer counts as starting.
+/// Maximum time for which a started process that has not yet served a list counts as starting.
 pub const STARTING: Micros = 15 * SECOND;
 
-/// A period in which something was broken.
+/// The periods during which faults were active.
 #[derive(Debug, Clone, Default)]
 pub struct Troubles(Vec<Trouble>);
 
@@ -279,12 +279,12 @@ struct Trouble {
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
-    /// When a started process first answered a list. For other faults it is the same as `to`.
+    /// When a started process first served a list. For other faults it is the same as `to`.
     ready: Micros,
 }
 
 impl Troubles {
-    /// Combines the faults of a run with the first answers of nodes after their starts.
+    /// Combines the faults of a run with each node's first response after a start.
     #[must_use]
     pub fn new(faults: &[FaultSpan], seen: &[Seen]) -> Self {
         let ready = |node: usize, to: Micros| {
@@ -329,7 +329,7 @@ impl Troubles {
             .any(|one| one.from <= to && one.ready >= from)
     }
 
-    /// When the node died and when it was started again, for each death.
+    /// Returns the crash time and the restart time for each crash of the node.
     pub fn starts(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
         let of_it = self.0.iter().filter(move |one| one.what == Broken::Dead(node));
         of_it.map(|one| (one.from, one.to))
@@ -344,7 +344,8 @@ impl Troubles {
         })
     }
 
-    /// The first time from `from` on after which nothing is broken, and no node is starting, for this duration.
+    /// Returns the first time at or after `from` that begins a period of `length` in which no fault is active and no
+    /// node is starting.
     #[must_use]
     pub fn quiet_from(&self, from: Micros, length: Micros) -> Micros {
         let mut at = from;
@@ -360,7 +361,7 @@ impl Troubles {
         }
     }
 
-    /// True if the node was cut off from all others in both directions during the whole period from `from` to `to`.
+    /// True if the node was isolated from all others in both directions for the entire period from `from` to `to`.
     #[must_use]
     pub fn alone(&self, node: usize, nodes: usize, from: Micros, to: Micros) -> bool {
         let all_the_time = |wanted: Broken| {

@@ -1,18 +1,19 @@
-//! How much disk and memory a node may use for what it was given.
+//! Disk and memory budgets of a node, derived from the data written to it.
 
 use std::collections::{BTreeMap, VecDeque};
 
 /// One MiB.
 pub const MIB: u64 = 1 << 20;
 
-/// Days for which a change counts as history: the 30 of the manual, the rest of its day, and a day to free its space.
+/// Days for which a change counts as history: the documented 30 days, the rest of the day of the change, and one day to
+/// reclaim its space.
 const HISTORY_DAYS: u32 = 32;
 
-/// Changes that the server keeps of one config.
+/// Number of history entries that the server keeps per config.
 const HISTORY_MAX: usize = 100;
 
-/// The sizes of all configs and of their history. They follow from the writes, so a server that keeps too much gets no
-/// larger budget for it.
+/// The sizes of all configs and of their history. They are derived from the writes, so a server that retains too much
+/// does not get a larger budget.
 #[derive(Debug, Default)]
 pub struct Budget {
     configs: BTreeMap<String, Sizes>,
@@ -21,15 +22,15 @@ pub struct Budget {
 #[derive(Debug, Default)]
 struct Sizes {
     live: u64,
-    /// Day and size of the text of each change, the oldest first.
+    /// Day and content size of each change, oldest first.
     history: VecDeque<(u32, u64)>,
 }
 
 impl Budget {
-    /// Notes a publish of so many bytes. 0 is a removal.
+    /// Records a publish of `bytes` bytes. 0 means a deletion.
     pub fn change(&mut self, day: u32, key: &str, bytes: usize) {
         let sizes = self.configs.entry(key.to_owned()).or_default();
-        // The history has the previous text. For a new config it has the first one.
+        // The history stores the previous content, or the initial content for a new config.
         let kept = if sizes.live == 0 { bytes as u64 } else { sizes.live };
         sizes.live = bytes as u64;
         sizes.history.push_back((day, kept));
@@ -38,13 +39,13 @@ impl Budget {
         }
     }
 
-    /// Bytes of the present texts.
+    /// Total size of the current contents, in bytes.
     #[must_use]
     pub fn live(&self) -> u64 {
         self.configs.values().map(|sizes| sizes.live).sum()
     }
 
-    /// Bytes of the texts in the history on this day.
+    /// Total size of the contents in the history on this day, in bytes.
     #[must_use]
     pub fn history(&self, today: u32) -> u64 {
         let changes = self.configs.values().flat_map(|sizes| &sizes.history);
@@ -61,13 +62,13 @@ impl Budget {
         changes.filter(|(day, _)| *day >= first_day).count() as u64
     }
 
-    /// The most that the folder may take: twice the live data and history, plus 150 MiB.
+    /// Maximum size of the data directory: twice the live data and history, plus 150 MiB.
     #[must_use]
     pub fn folder_max(&self, today: u32) -> u64 {
         2 * (self.live() + self.history(today)) + 150 * MIB
     }
 
-    /// The most memory that a start may take: the live data plus 100 MiB.
+    /// Maximum memory usage at startup: the live data plus 100 MiB.
     #[must_use]
     pub fn memory_max(&self) -> u64 {
         self.live() + 100 * MIB
@@ -95,13 +96,13 @@ impl Gauge {
             .is_some_and(|(_, bytes, limit)| bytes > limit)
     }
 
-    /// Describes the measurement that is the largest share of its limit.
+    /// Describes the measurement that is highest relative to its limit.
     #[must_use]
     pub fn worst(&self) -> String {
         worst_of(&self.readings)
     }
 
-    /// Describes each series of measurements above their limits.
+    /// Describes each series of consecutive measurements above their limits.
     #[must_use]
     pub fn excesses(&self) -> Vec<String> {
         let series = self.readings.split(|(_, bytes, limit)| bytes <= limit);

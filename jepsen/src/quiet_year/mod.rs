@@ -1,7 +1,8 @@
-//! A year of a node with few writes, whose clock is moved by a day at a time (libfaketime).
+//! Simulates a year on a node with few writes, advancing its clock one day at a time (libfaketime).
 //!
-//! Each day has 200 writes, and each week a restart. Once, 10,000 configs are imported, and later removed. Once, a config
-//! of 10 MB is changed 50 times. Each morning the folder must fit into its [budget], and after each start the memory.
+//! Each day has 200 writes, and each week a restart. On one occasion 10,000 configs are imported, and later deleted. On
+//! another, a 10 MB config is changed 50 times. The data directory must be within its [budget] each morning, and the
+//! memory usage after each start.
 
 pub mod budget;
 
@@ -34,10 +35,10 @@ const LARGE_CHANGES: u32 = 50;
 /// Number of concurrent requests.
 const CLIENTS: usize = 8;
 
-/// Shortest real time of a day. The server looks at its clock once a second.
+/// Minimum real duration of a simulated day. The server checks its clock once a second.
 const DAY_LASTS: Duration = Duration::from_millis(1_200);
 
-/// Real time that the server gets for its daily work while the folder is too large.
+/// Real time that the server gets for its daily maintenance while the data directory is over budget.
 const WORK_LASTS: Duration = Duration::from_secs(60);
 
 const DAY_SECONDS: u64 = 86_400;
@@ -45,13 +46,13 @@ const DAY_SECONDS: u64 = 86_400;
 /// Parameters of the scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// Length of the year. A short one has all steps too; from 42 days on, their history expires.
+    /// Number of days to simulate. A shorter run still has all steps; with 42 days or more, their history expires.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(8..=3_650))]
     pub days: u32,
-    /// libfaketimeMT.so.1, from the Debian package faketime.
+    /// Path to libfaketimeMT.so.1, from the Debian package faketime.
     #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
     pub library: PathBuf,
-    /// How many times the usual minute the server may take for its daily work: for slow machines.
+    /// Multiplier for the minute that the server may take for its daily maintenance. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     pub patience: u32,
 }
@@ -67,21 +68,21 @@ enum Kind {
 /// A config: its kind and its number.
 type Config = (Kind, u32);
 
-/// The node, and what it was given.
+/// The node, and the data written to it.
 struct Year {
     node: Node,
-    /// File from which libfaketime reads how far the clock is ahead.
+    /// File from which libfaketime reads the clock offset.
     clock: PathBuf,
     day: u32,
     contents: [Contents; 3],
-    /// The present version of each config; `None` if it was removed.
+    /// The current version of each config; `None` if it was deleted.
     versions: BTreeMap<Config, Option<u32>>,
     budget: Budget,
     folder: Gauge,
     memory: Gauge,
 }
 
-/// Lets the days pass, and judges the size of the folder and the memory of the starts.
+/// Simulates the days, and checks the size of the data directory and the memory usage at startup.
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("quiet-year");
     let mut year = Year::begin(server, scratch, plan).await?;
@@ -127,13 +128,14 @@ impl Year {
             ("FAKETIME_TIMESTAMP_FILE", &*clock.to_string_lossy()),
             ("FAKETIME_NO_CACHE", "1"),
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-            // The audit belongs to the API of the console.
+            // The audit log is part of the console API.
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-            // Retention counts real time, and needs a whole interval without a jump of the clock.
+            // Retention measures real time, and needs a full interval without a clock jump.
             ("RNACOS_RETENTION_INTERVAL_MS", "300"),
             // On a busy machine, a large write can take longer than the default.
             ("RNACOS_WRITE_TIMEOUT_MS", "60000"),
-            // A week lasts seconds here, so a stop can meet a merge that would have ended days ago.
+            // A simulated week lasts seconds, so a shutdown can coincide with a compaction that would really have
+            // finished days ago.
             ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", "80"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -153,7 +155,7 @@ impl Year {
         })
     }
 
-    /// One day: the server's daily work, the measurements, then the writes.
+    /// Simulates one day: the server's daily maintenance, the measurements, then the writes.
     async fn pass(&mut self, day: u32, plan: &Plan) -> anyhow::Result<()> {
         let restarts = day.is_multiple_of(7);
         if restarts {
@@ -195,7 +197,8 @@ impl Year {
         fs::rename(draft, &self.clock)
     }
 
-    /// Waits until the folder fits, for at most `patience`. After a day on which that did not help, it waits less.
+    /// Waits up to `patience` until the data directory is within budget. Waits less after a day on which waiting did
+    /// not help.
     async fn measure(&mut self, has_started: bool, patience: Duration) -> anyhow::Result<()> {
         let (begun, day) = (Instant::now(), self.day);
         let patience = if self.folder.is_exceeded() {
@@ -284,7 +287,7 @@ impl Year {
         }
     }
 
-    /// Notes a change, and returns the new text.
+    /// Records a change, and returns the new content.
     fn note(&mut self, config: Config, version: Option<u32>) -> Option<String> {
         let text = self.text(config, version);
         self.versions.insert(config, version);
@@ -299,7 +302,7 @@ impl Year {
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// How far the time of the newest audit row is ahead, in whole days.
+    /// Returns how many full days the timestamp of the newest audit row is ahead of real time.
     async fn days_ahead(&self) -> anyhow::Result<u64> {
         let mut client = self.node.client(START_PATIENCE);
         let answer = client
@@ -316,7 +319,7 @@ impl Year {
         Ok((at_ms / 1_000 + DAY_SECONDS / 2).saturating_sub(now) / DAY_SECONDS)
     }
 
-    /// A small folder is worth nothing without the configs and their recent history.
+    /// Checks that the configs and their recent history exist, so that the budget cannot be met by losing data.
     async fn check_configs(&self, report: &mut Report) {
         let mut client = self.node.client(START_PATIENCE);
         for (config, version) in &self.versions {
@@ -341,7 +344,7 @@ fn key((kind, number): Config) -> String {
     format!("{kind:?}.{number}")
 }
 
-/// Bytes that a folder takes on its volume, with the deleted files that the process `pid` still holds open.
+/// Returns the disk usage of a directory in bytes, including deleted files that process `pid` still has open.
 fn allocated(folder: &Path, pid: u32) -> io::Result<u64> {
     let mut files: Vec<fs::Metadata> = entries(folder)?
         .into_iter()

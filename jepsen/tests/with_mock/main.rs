@@ -1,10 +1,9 @@
-//! The harness against a server of its own making, right and wrong.
+//! Tests the harness against a mock server, with and without bugs.
 //!
-//! A harness is trusted only while it still catches bugs put there on purpose. So this test plays the
-//! server itself: started with the server's environment variables it is the mock (`server.rs`), a few
-//! processes around a shared folder, which can lie in ways a real server must not. Run without them it
-//! runs every scenario against the right mock, which must pass, and against each wrong one, which must be
-//! found out. No root and no network but loopback is needed.
+//! A harness can be trusted only if it detects deliberate bugs, so this test binary also acts as the server. When
+//! started with the server's environment variables, it runs as the mock (`server.rs`): a few processes that share a
+//! directory and can simulate bugs. Without them, it runs every scenario against the correct mock, which must pass, and
+//! against each buggy mock, which must fail. It needs neither root nor any network other than loopback.
 
 use watchdog as _;
 
@@ -43,7 +42,7 @@ fn main() {
     }));
 }
 
-/// This program under a name that tells it which bug to have.
+/// Returns a path to this program under a file name that selects the bug.
 fn mock(scratch: &Scratch, bug: &str) -> PathBuf {
     let link = scratch.path().join(format!("mock-{bug}"));
     std::os::unix::fs::symlink(std::env::current_exe().expect("own path"), &link).expect("link");
@@ -65,7 +64,7 @@ async fn leader_kill(bug: &str) -> Report {
         writers: 4,
         rate: 100.0,
         seed: 1,
-        // How fast a mock is on a busy machine is nobody's promise.
+        // There is no latency guarantee for a mock on a busy machine.
         failover_p99: None,
     };
     leader_kill::run(&mock(&scratch, bug), &scratch, plan)
@@ -78,7 +77,7 @@ async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
     let (directory, output) = (scratch.path().join("nodes"), scratch.path().join("out"));
     let mut limits = Limits::times(10);
     if bug == "deaf-listener" {
-        // It never tells: nothing is gained by waiting for long.
+        // This mock never notifies listeners, so a long timeout is pointless.
         limits.listeners = Duration::from_secs(3);
     }
     let plan = chaos::Plan {
@@ -129,8 +128,8 @@ async fn the_right_server_passes_every_scenario() {
     expect(&replace_nodes("right").await, Verdict::Passed, "upgrade");
     expect(&leader_kill("right").await, Verdict::Passed, "leader-kill");
     expect(&pause("right").await, Verdict::Passed, "pause-leader");
-    // It goes on until each group has happened and enough was done. A slow machine may leave more unknown
-    // than the checker can decide; then, and only then, another seed is tried.
+    // The run continues until each fault group has occurred and there was enough activity. A slow machine may cause
+    // more unknown outcomes than the checker can decide; only then is another seed tried.
     let mut report = chaos_run("right", 7, 6).await;
     for seed in 8..=10 {
         if report.verdict() == Verdict::Void {
@@ -140,7 +139,7 @@ async fn the_right_server_passes_every_scenario() {
     expect(&report, Verdict::Passed, "chaos");
 }
 
-/// A wrong server does wrong now and then: each run finds it most likely, a few find it for certain.
+/// Repeats `run` until it detects the bug. A buggy mock misbehaves only occasionally, so a single run may miss it.
 async fn finds(what: &str, run: impl AsyncFn(u64) -> Report) {
     const RUNS: u64 = 20;
     for seed in 7..7 + RUNS {
@@ -203,12 +202,12 @@ async fn load_is_measured_and_wrong_answers_are_counted() {
         assert_eq!(figures.errors.lost, 0, "{figures:?}");
         assert!(figures.server_rss_mib.is_some_and(|mib| mib > 0.0), "{figures:?}");
         if let Some(rate) = rate {
-            // After a stall it sends more per second than was offered, and never more than was offered by then.
+            // After a stall the generator temporarily exceeds the offered rate, but never the cumulative offered load.
             let offered = rate * (WARM_UP + MEASURED).as_secs_f64();
             assert!(figures.operations as f64 <= offered + 1.0, "{figures:?}");
         }
     }
-    // Only the last version of each key is looked for: it may take more than one try to lose such a one.
+    // Only the last version of each key is verified, so it may take several attempts to lose one.
     let mut lost = 0;
     for doublings in 0..5 {
         if lost == 0 {
@@ -221,10 +220,10 @@ async fn load_is_measured_and_wrong_answers_are_counted() {
     assert!(lost > 0, "lost acknowledgements were not found");
 }
 
-/// Load before what is measured.
+/// Duration of the load before the measurement starts.
 const WARM_UP: Duration = Duration::from_millis(100);
 
-/// Length of the measured part.
+/// Duration of the measurement.
 const MEASURED: Duration = Duration::from_millis(700);
 
 async fn load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::figures::Figures {

@@ -1,9 +1,9 @@
-//! A fake of the HTTP API: processes around a shared folder, which is their only and instant truth.
+//! A mock of the HTTP API. Its processes share one directory, which is their only source of truth.
 //!
-//! Linearizable by construction and as durable as kill -9 asks: every value of a register is a file of its
-//! own, numbered, linked into its place whole and only where that number is still free. No lock is held, so
-//! a process that is stopped at any point holds nobody up. The leader is the living, unpaused process with
-//! the lowest id. Bugs are chosen by the program's own name.
+//! The mock is linearizable by construction, and durable enough to survive SIGKILL. Every value of a register is a
+//! separate numbered file, which is hard-linked into place atomically and only if that number is still free. No locks
+//! are held, so a process that is paused at any point blocks no other. The leader is the running, unpaused process with
+//! the lowest ID. The program's file name selects the bug.
 
 use std::collections::HashMap;
 use std::fs;
@@ -14,23 +14,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// A wrong server does wrong once in so many requests.
+/// A buggy server misbehaves once in this many requests.
 const EVERY: u64 = 25;
 
-/// A process whose heart did not beat for so long was stopped.
+/// A process that has had no heartbeat for this long is assumed to have been paused.
 const STOPPED_AFTER: Duration = Duration::from_millis(300);
 
-/// How long a process that was stopped counts as just woken: the queued requests are served in this time
-/// on a very busy machine, too.
+/// How long a process counts as just resumed after a pause. This is enough to serve the queued requests even on a very
+/// busy machine.
 const WAKING: Duration = Duration::from_secs(30);
 
-/// A poll looks for changes so often.
+/// Interval at which a long poll checks for changes.
 const LOOKS_EVERY: Duration = Duration::from_millis(10);
 
-/// The register that says who leads.
+/// The register that stores the current leader.
 const LEADER: &str = "leader";
 
-/// Stands before the content of a value; a value without it says that the register was removed.
+/// Prefix of a stored value. A value without it means that the register was deleted.
 const PRESENT: char = '=';
 
 struct Mock {
@@ -38,13 +38,14 @@ struct Mock {
     store: PathBuf,
     bug: String,
     requests: AtomicU64,
-    /// Numbers the files that wait to be linked.
+    /// Counter for naming temporary files before they are linked.
     drafts: AtomicU64,
-    /// The highest number seen of each register: only where the search for the newest begins.
+    /// The highest version number seen for each register. Only a hint for where to start searching for the newest
+    /// version.
     seen: std::sync::Mutex<HashMap<String, u64>>,
-    /// What each register held before: for stale reads.
+    /// The previous value of each register, used for stale reads.
     before: std::sync::Mutex<HashMap<String, Option<String>>>,
-    /// Heartbeat of this process: how long ago it last ran shows that it was stopped.
+    /// Time of this process's last heartbeat, used to detect that it was paused.
     alive: std::sync::Mutex<std::time::Instant>,
     woke: std::sync::Mutex<Option<std::time::Instant>>,
 }
@@ -98,7 +99,7 @@ impl Mock {
         }
     }
 
-    /// Whether this process was stopped until a moment ago.
+    /// Returns true if this process was recently resumed after a pause.
     fn just_woke(&self) -> bool {
         let slept = self.alive.lock().expect("never poisoned").elapsed() > STOPPED_AFTER;
         slept
@@ -157,7 +158,7 @@ impl Mock {
         }
     }
 
-    /// A long poll. All processes share one truth, so what differs has changed.
+    /// Handles a long poll. All processes share the same state, so any difference means a change.
     fn listen(&self, parameters: &HashMap<String, String>) -> (u16, String) {
         let listening = parameters.get("Listening-Configs").cloned().unwrap_or_default();
         let has: Vec<(&str, &str)> = listening
@@ -179,7 +180,7 @@ impl Mock {
             });
             let told: String = changed.map(|(key, _)| format!("{key}%02jepsen%01")).collect();
             let is_first_look = begun.elapsed() < LOOKS_EVERY;
-            // A deaf one compares when it is asked, and never looks again.
+            // With the `deaf-listener` bug, the server compares once when the poll arrives, and never again.
             if !told.is_empty() && (is_first_look || self.bug != "deaf-listener") {
                 return (200, told + "\n");
             }
@@ -228,7 +229,7 @@ impl Mock {
             (!"TtZX".contains(state)).then_some(*id)
         };
         let leader = (1..=9).find_map(|id| alive(&id)).unwrap_or(self.id);
-        // The leader is a register like others, and the number of its value is the term.
+        // The leader is stored in an ordinary register, whose version number is the term.
         let name = leader.to_string();
         self.set_where(LEADER, Some(&name), |found| found != Some(&name));
         let (term, _) = self.newest(LEADER);
@@ -239,7 +240,7 @@ impl Mock {
         )
     }
 
-    /// The newest value of a register and its number; 0 and nothing for one that was never set.
+    /// Returns the newest version number and value of a register; `(0, None)` if it was never set.
     fn newest(&self, key: &str) -> (u64, Option<String>) {
         let mut number = self
             .seen
@@ -262,10 +263,10 @@ impl Mock {
         (number, text.strip_prefix(PRESENT).map(str::to_owned))
     }
 
-    /// Sets a register if `wanted` holds of its newest value; says whether it did.
+    /// Sets a register if its newest value satisfies `wanted`. Returns whether it was set.
     fn set_where(&self, key: &str, content: Option<&str>, wanted: impl Fn(Option<&str>) -> bool) -> bool {
-        // A process that was killed may leave a draft that is linked into its place. Writing to it again would change
-        // that value, so each process has names of its own.
+        // A killed process may leave a temporary file that is already linked into place. Writing to it again would
+        // change that value, so each process uses its own file names.
         let number = self.drafts.fetch_add(1, Ordering::Relaxed);
         let draft = format!("draft{}.{}.{number}", self.id, std::process::id());
         let draft = self.store.join(draft);
@@ -280,7 +281,7 @@ impl Mock {
                 .lock()
                 .expect("never poisoned")
                 .insert(key.to_owned(), found);
-            // Fails where another process was first with this number: then its value is the newest.
+            // Fails if another process took this number first; that process's value is then the newest.
             if fs::hard_link(&draft, self.value_file(key, number + 1)).is_ok() {
                 break true;
             }
@@ -294,7 +295,7 @@ impl Mock {
     }
 }
 
-/// A key as a file name.
+/// Encodes a key as a file name.
 fn name(key: &str) -> String {
     key.replace('/', "_")
 }

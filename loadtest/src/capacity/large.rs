@@ -1,4 +1,4 @@
-//! One long list or one large config for many clients: the bytes that are sent, and the memory for that.
+//! Measures the bytes sent and the memory used to deliver one long instance list or one large config to many clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -17,14 +17,14 @@ use crate::grpc::{Manner, OnPush, Sdk, understood};
 use crate::naming::GROUP;
 
 const SERVICE: &str = "wide";
-/// One of this many subscribers unpacks its lists and checks them.
+/// One in this many subscribers decompresses its lists and checks them.
 const CHECKING_EVERY: usize = 100;
 /// Size of the large config.
 const CONFIG_BYTES: usize = 10_000_000;
 /// Interval at which a condition is checked.
 const POLL: Duration = Duration::from_millis(10);
 
-/// One more instance is registered in a service with many instances and many subscribers.
+/// Registers one more instance in a service with many instances and many subscribers.
 pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let count = plan.scaled(10_000);
     let instances = plan.each.unwrap_or(count).clamp(1, 10_000);
@@ -62,7 +62,7 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     }
     with_each(&mut clients, async |_, sdk| {
         sdk.ask_and_count(&subscription(SERVICE)).await?;
-        // A client that says it is the Java SDK is also pushed the list.
+        // A client that identifies as the Java SDK also receives the list as a push.
         until("the first push", || sdk.pushed().0 >= 1).await
     })
     .await?;
@@ -89,7 +89,7 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     ])
 }
 
-/// Many clients read a large config at once, while another one reads a small config again and again.
+/// Many clients read a large config concurrently, while another one repeatedly reads a small config.
 pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let (mut other, content) = (plan.open().await?, properties(CONFIG_BYTES));
     for (data_id, content) in [("large", &*content), ("small", "a=1")] {

@@ -1,4 +1,4 @@
-//! The memory of one listener, subscription or instance among very many.
+//! Measures the memory per listener, subscription or instance at large scale.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -16,14 +16,15 @@ use crate::naming::fanout::subscribe;
 
 /// Time for the pushes that follow the last request.
 const SETTLE: Duration = Duration::from_secs(2);
-/// Time for which a node with all instances is watched. Each of its regular tasks runs in it.
+/// How long a node with all instances is observed. Each of its periodic tasks runs during this time.
 const REST: Duration = Duration::from_secs(70);
-/// Pause of the client that measures how long lists take.
+/// Delay between the queries of the client that measures list latency.
 const READ_EVERY: Duration = Duration::from_millis(5);
-/// Instances that one connection registers at most.
+/// Maximum number of instances that one connection registers.
 const CONNECTION_INSTANCES: usize = 50_000;
 
-/// Listeners or subscriptions. The first of each client counts as a part of the client, because it starts its task.
+/// Measures listeners or subscriptions. The first of each client counts towards the client's own cost, because it
+/// starts the client's task.
 pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<Figures> {
     let are_listeners = case == Case::Listeners;
     let count = plan.scaled(18_000);
@@ -59,7 +60,7 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     ])
 }
 
-/// Instances, which a few connections register.
+/// Measures instances, which are registered over a few connections.
 pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let each = plan.each.unwrap_or(10).clamp(1, 10_000);
     let services = plan.scaled(10_000_000).div_ceil(each);
@@ -87,7 +88,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let at_rest = longest_read(&mut reader, resting).await?;
     let (full, listed) = (plan.usage()?, listed_count(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
-    // The node stores an answer for each service, and drops it again.
+    // The node caches a response for each service, and later evicts it.
     let reading = with_each(&mut clients, async |client, sdk| {
         for service in (client..services).step_by(connections) {
             query(sdk, service).await?;
@@ -95,7 +96,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         Ok(())
     });
     let while_read = longest_read(&mut reader, reading).await?;
-    // One connection takes its instances with it.
+    // Closing one connection removes its instances.
     clients.pop();
     let leaving = async {
         let deadline = Instant::now() + PATIENCE;
@@ -134,8 +135,8 @@ async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Asks for a list again and again during some work. Returns the longest time for an answer in ms. No lock of the
-/// registry was held for much longer.
+/// Repeatedly queries a list while some work runs. Returns the highest latency in milliseconds, which roughly bounds
+/// how long any registry lock was held.
 async fn longest_read(
     reader: &mut Sdk,
     work: impl Future<Output = anyhow::Result<()>>,

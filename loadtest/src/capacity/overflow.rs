@@ -1,6 +1,7 @@
-//! Fills each share of a node until it refuses, and keeps all of it. The node must say why, and must go on serving.
+//! Exhausts each memory budget of a node, and keeps all of them full. The node must give the reason for each rejection,
+//! and must continue to serve.
 //!
-//! Names and metadata are long, so that a share is full after fewer requests.
+//! Names and metadata are long, so that a budget is exhausted after fewer requests.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
@@ -11,11 +12,11 @@ use crate::grpc::{Sdk, understood};
 use crate::metrics::metric;
 use crate::naming::fanout::subscribe;
 
-/// Listeners or instances in one request.
+/// Number of listeners or instances per request.
 const BATCH: usize = 100;
-/// The run fails if the node refuses nothing during this number of rounds, each with new clients.
+/// The run fails if the node rejects nothing within this many rounds, each with new clients.
 const ROUNDS_MAX: usize = 2_000;
-/// The same for connections.
+/// The run fails if the node rejects none of this many connections.
 const CONNECTIONS_MAX: usize = 2_000_000;
 
 pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
@@ -66,7 +67,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         held.iter().all(Sdk::usable),
         "the node closed a connection that it had accepted"
     );
-    // The request for the metrics needs a file.
+    // The metrics request needs a free file descriptor.
     held.pop();
     let refused = metric(plan.address, "rnacos_grpc_connections_refused_total").await;
     anyhow::ensure!(
@@ -76,8 +77,8 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     Ok(figures)
 }
 
-/// Opens clients, each of which sends `each` requests, until one is refused with the text `refusal`. `send` gets a number that no
-/// other request has. Returns the number of accepted requests.
+/// Opens clients, each of which sends `each` requests, until one is rejected with the message `refusal`. `send` gets a
+/// unique number for each request. Returns the number of accepted requests.
 async fn fill(
     plan: &CapacityPlan,
     held: &mut Vec<Sdk>,
@@ -104,7 +105,8 @@ async fn fill(
         })
         .await?;
         held.extend(clients);
-        // A client is also refused for its own part of what is left. The share is full when new ones get hardly anything.
+        // A client is also rejected when it exceeds its own quota of the remaining budget. The budget is exhausted when
+        // new clients get almost nothing.
         if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= AT_ONCE {
             return Ok(accepted.into_inner());
         }

@@ -1,5 +1,5 @@
-//! An application: it connects, registers, subscribes and listens, and does all that again at another node when its
-//! connection ends.
+//! A simulated application. It connects, registers, subscribes and listens, and repeats all of that on another node
+//! when its connection closes.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -26,44 +26,45 @@ use crate::locked;
 use crate::naming::fanout::{CHANGE, register};
 use crate::naming::{GROUP, instance_of};
 
-/// Services that an application subscribes to, if there are as many.
+/// Number of services that an application subscribes to, if that many exist.
 const SUBSCRIPTIONS: usize = 30;
-/// Configs that it listens to: two of the whole company, the others of its service. None of them exists.
+/// Number of configs that an application listens to: two are global, the others belong to its service. None of them
+/// exists.
 const LISTENERS: usize = 10;
-/// Applications that start or reconnect at the same time.
+/// Maximum number of applications that start or reconnect concurrently.
 const STARTING_MAX: usize = 64;
 /// Pause between two health checks of an idle application, as in SDKs.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// Timeout of a request.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Pause after a refusal.
+/// Delay before retrying after a rejection.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// All applications, and what has happened to them.
+/// All applications, and their statistics.
 pub(super) struct Company {
     /// gRPC addresses.
     nodes: Vec<SocketAddr>,
-    /// Position of the node that was killed; beyond the nodes if there is none.
+    /// Index of the killed node; out of range if there is none.
     lost: AtomicUsize,
     applications: Vec<Application>,
-    /// Beginning of the names of services and configs. An earlier run on the same server has other names.
+    /// Prefix of service and config names, so that they differ from those of an earlier run on the same server.
     prefix: String,
     starting: Semaphore,
     tally: Mutex<Tally>,
 }
 
 struct Application {
-    /// Version of its instance, from 1, and when it got that.
+    /// Version of the application's instance, starting at 1, and when that version was set.
     version: Mutex<(u32, Instant)>,
-    /// Tells its task to register the new version.
+    /// Notifies the application's task to register the new version.
     changed: Notify,
-    /// Position of the node at which it has registered, subscribed and listened.
+    /// Index of the node on which the application has registered, subscribed and started listening.
     settled_at: Mutex<Option<usize>>,
-    /// Its subscriptions, by the number of the service.
+    /// The application's subscriptions, by service number.
     known: Mutex<BTreeMap<usize, Known>>,
 }
 
-/// What has happened during a phase.
+/// Statistics of a phase.
 pub(super) struct Tally {
     pub(super) lists: u64,
     pub(super) short_lists: u64,
@@ -110,7 +111,7 @@ impl Company {
         }
     }
 
-    /// Lets an application change its instance.
+    /// Triggers a change of an application's instance.
     pub(super) fn change(&self, number: usize) {
         let application = &self.applications[number];
         let mut version = locked(&application.version);
@@ -118,12 +119,13 @@ impl Company {
         application.changed.notify_one();
     }
 
-    /// From now on, failures at this node are no refusals, and applications that are connected to it are not right.
+    /// Marks a node as lost. Its failures no longer count as rejections, and applications connected to it count as not
+    /// converged.
     pub(super) fn lose(&self, node: usize) {
         self.lost.store(node, SeqCst);
     }
 
-    /// The first application from this one on that is not connected, or has a wrong list.
+    /// Returns the first application at or after `from` that is not connected, or has a wrong list.
     pub(super) fn first_wrong(&self, from: usize) -> Option<usize> {
         let version_of = |number: usize| {
             self.applications
@@ -142,7 +144,7 @@ impl Company {
         })
     }
 
-    /// What has happened since the last call.
+    /// Returns the statistics since the last call.
     pub(super) fn take_tally(&self) -> Tally {
         std::mem::take(&mut locked(&self.tally))
     }
@@ -151,9 +153,9 @@ impl Company {
         format!("{}{service}", self.prefix)
     }
 
-    /// An application has got a list.
+    /// Records a list that an application received.
     fn note_list(&self, number: usize, list: &ServiceInfo<'_>) {
-        // Some servers put the group before the name.
+        // Some servers prefix the name with the group.
         let service = list
             .name
             .rsplit_once(&*self.prefix)
@@ -171,7 +173,7 @@ impl Company {
         tally.lists += 1;
         tally.short_lists += u64::from(news.is_short);
         for (changed, seen) in news.changed {
-            // Of an instance that has changed again, only the later time is known.
+            // If an instance has changed again, only the time of the later change is known.
             if let Some((version, since)) = self.applications.get(changed).map(|one| *locked(&one.version))
                 && version == seen
             {
@@ -196,7 +198,7 @@ pub(super) async fn live(company: Arc<Company>, number: usize) {
             }
             sleep(RETRY_AFTER).await;
         }
-        // The applications of a node spread over all others.
+        // The applications of a node are spread over all other nodes.
         node = (node + 1 + number / count % (count - 1).max(1)) % count;
     }
 }
@@ -266,7 +268,7 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
     Ok(sdk)
 }
 
-/// Registers the instance of an application in its present version.
+/// Registers the current version of an application's instance.
 async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
     let version = locked(&company.applications[number].version).0.to_string();
     let service = company.service_name(number / SERVICE_SIZE);

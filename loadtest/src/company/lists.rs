@@ -1,4 +1,4 @@
-//! What a subscriber knows of one service. Applications are numbered, and each gives its instance a rising version.
+//! A subscriber's view of one service. Applications are numbered, and each gives its instance an increasing version.
 
 /// Number of applications in a service. Those of service `s` have the numbers from `s * SERVICE_SIZE` on.
 pub(super) const SERVICE_SIZE: usize = 10;
@@ -7,23 +7,23 @@ pub(super) const SERVICE_SIZE: usize = 10;
 #[derive(Debug, Default)]
 pub(super) struct Known {
     stamp: i64,
-    /// Version of each instance; 0 if the list lacks it.
+    /// Version of each instance; 0 if it is missing from the list.
     versions: [u32; SERVICE_SIZE],
     /// Highest version of each instance in any list so far.
     highest: [u32; SERVICE_SIZE],
 }
 
-/// What a list has shown.
+/// The changes that a new list contains.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct News {
-    /// It lacks an instance that an earlier list had.
+    /// True if the list is missing an instance that an earlier list had.
     pub(super) is_short: bool,
     /// Applications whose known instance has a new version, with that version.
     pub(super) changed: Vec<(usize, u32)>,
 }
 
 impl Known {
-    /// Takes a list of applications and versions. As SDKs do, it ignores a list that is older than the last.
+    /// Applies a list of applications and versions. Like SDKs, ignores a list that is older than the last one.
     pub(super) fn take(
         &mut self,
         service: usize,
@@ -48,7 +48,8 @@ impl Known {
         news
     }
 
-    /// True if the list has each instance in its present version. `version_of` gives 0 if there is no such application.
+    /// Returns true if the list has the current version of each instance. `version_of` returns 0 if there is no such
+    /// application.
     pub(super) fn is_right(&self, service: usize, version_of: impl Fn(usize) -> u32) -> bool {
         let mut versions = (service * SERVICE_SIZE..).zip(self.versions);
         versions.all(|(application, version)| version == version_of(application))

@@ -69,7 +69,7 @@ impl Subject for Config {
     }
 }
 
-/// Notifications contain no content. So every push after a publish counts for this publish.
+/// Notifications contain no content, so every push after a publish is attributed to that publish.
 fn tells_of(data_id: String) -> Tells {
     Arc::new(move |push, _| {
         push.type_name() == ConfigChangeNotifyRequest::TYPE

@@ -1,4 +1,4 @@
-//! Which applications are alive, and which lists of services lack them.
+//! Tracks which applications are alive, and which instance lists are missing them.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -6,33 +6,33 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
-/// Time after its registration from which an instance must be in every list. A successor of a killed node begins to copy
-/// within this time.
+/// Time after its registration from which an instance must be in every list. The successor of a killed node starts to
+/// sync within this time.
 const SETTLED: Duration = Duration::from_secs(15);
 
 /// One of the two registries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
-    /// Our cluster.
+    /// The local rnacos cluster.
     Here,
-    /// The registry that it follows.
+    /// The remote registry that the cluster syncs with.
     There,
 }
 
-/// What readers of a registry have found.
+/// Statistics of the lists that readers of a registry received.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Found {
     /// Number of lists.
     pub lists: u64,
-    /// Lists that lacked an instance that was alive.
+    /// Number of lists that were missing a live instance.
     pub incomplete: u64,
-    /// Lists that had none of the instances that were alive.
+    /// Number of lists that contained none of the live instances.
     pub empty: u64,
     /// The first incomplete list.
     pub first: Option<String>,
 }
 
-/// The applications by the numbers of their instances.
+/// The state of the applications, by instance number.
 #[derive(Debug)]
 pub(super) struct Ledger {
     /// Number of instances of a service.
@@ -42,11 +42,11 @@ pub(super) struct Ledger {
 
 #[derive(Debug)]
 struct State {
-    /// Since when each application runs and is registered; `None` while it does not run.
+    /// Time since which each application has been running and registered; `None` while it is not running.
     alive: Vec<Option<Instant>>,
     here: Found,
     there: Found,
-    /// Lists of the followed registry do not count while it restarts.
+    /// Lists from the remote registry are ignored while it restarts.
     is_there_down: bool,
 }
 
@@ -67,12 +67,12 @@ impl Ledger {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An application has registered. It may only have connected again.
+    /// Records that an application has registered, possibly just after a reconnect.
     pub(super) fn registered(&self, instance: u32) {
         self.state().alive[instance as usize].get_or_insert_with(Instant::now);
     }
 
-    /// An application is about to stop.
+    /// Records that an application is about to stop.
     pub(super) fn stopped(&self, instance: u32) {
         self.state().alive[instance as usize] = None;
     }
@@ -92,7 +92,7 @@ impl Ledger {
         all.filter(is_settled).collect()
     }
 
-    /// Judges a list. `settled` is what [`Ledger::settled`] returned before the list was made.
+    /// Checks a list. `settled` is the result of [`Ledger::settled`] from before the list was produced.
     pub(super) fn judge(&self, side: Side, service: u32, settled: &[u32], listed: &[u32]) {
         let mut state = self.state();
         if side == Side::There && state.is_there_down {
@@ -120,7 +120,7 @@ impl Ledger {
             .get_or_insert_with(|| format!("service {service} is missing {missing:?}: {listed:?}"));
     }
 
-    /// What readers of both sides have found: here, and there.
+    /// Returns the statistics of the local and the remote registry, in that order.
     pub(super) fn found(&self) -> (Found, Found) {
         let state = self.state();
         (state.here.clone(), state.there.clone())

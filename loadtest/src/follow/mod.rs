@@ -1,5 +1,5 @@
-//! What it takes to follow another registry: the first copy of many configs and services, the time until a change on one
-//! side reaches the other, and the memory and CPU time of both.
+//! Measures syncing with another registry: the initial sync of many configs and services, the propagation delay in each
+//! direction, and the memory and CPU time of both servers.
 
 mod ledger;
 pub mod moving;
@@ -24,25 +24,25 @@ use crate::process::Scratch;
 use crate::procfs;
 use crate::stored::join_all;
 
-/// Maximum time for the first copy. A longer one fails the run.
+/// Timeout of the initial sync. Exceeding it fails the run.
 const COPY_PATIENCE: Duration = Duration::from_secs(1_200);
-/// Maximum time until a change arrives. A longer one fails the run.
+/// Timeout for a change to propagate. Exceeding it fails the run.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(120);
-/// Interval at which the arrival of a change is checked.
+/// Interval at which the propagation of a change is checked.
 const POLL: Duration = Duration::from_millis(10);
 /// Number of connections that fill a server.
 const FILLERS: usize = 32;
-/// Number of the instance that comes and goes. No other has it.
+/// Reserved number of the instance that is repeatedly registered and removed.
 const GUEST: u32 = 1 << 23;
 
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
 pub struct FollowPlan {
-    /// Our server.
+    /// Path to the rnacos binary.
     pub server: PathBuf,
-    /// The server that it follows.
+    /// The remote server to sync with.
     pub followed: Server,
-    /// Number of configs on the followed side.
+    /// Number of configs on the remote server.
     pub configs: u32,
     /// Number of services. Half of them are registered on each side.
     pub services: u32,
@@ -50,39 +50,39 @@ pub struct FollowPlan {
     pub instances: u32,
     /// Size of each content, in bytes.
     pub size: usize,
-    /// Number of changes of each kind.
+    /// Number of changes of each type.
     pub changes: usize,
-    /// Duration without changes during which CPU time is measured.
+    /// Duration of the idle period in which CPU time is measured.
     pub rest: Duration,
 }
 
-/// Time until changes of one kind arrived on the other side.
+/// Propagation delay of one type of change.
 #[derive(Debug, Clone, Serialize)]
 pub struct Arrival {
     /// What was changed, and where.
     pub what: String,
-    /// Median, in ms.
+    /// Median, in milliseconds.
     pub p50_ms: u64,
-    /// Longest, in ms.
+    /// Maximum, in milliseconds.
     pub longest_ms: u64,
 }
 
-/// Resources of a server.
+/// Resource usage of a server.
 #[derive(Debug, Clone, Serialize)]
 pub struct Costs {
     /// Name of the server.
     pub server: String,
-    /// CPU time of the first copy, in seconds.
+    /// CPU time of the initial sync, in seconds.
     pub copy_cpu_seconds: f64,
-    /// Resident memory before it, in MiB.
+    /// Resident memory before the initial sync, in MiB.
     pub before_mib: u64,
     /// Highest resident memory, in MiB.
     pub peak_mib: u64,
-    /// CPU time without changes, in percent of one core.
+    /// Idle CPU usage, in percent of one core.
     pub rest_cpu_percent: f64,
 }
 
-/// Results.
+/// Results of a sync measurement.
 #[derive(Debug, Clone, Serialize)]
 pub struct Followed {
     /// Number of configs.
@@ -91,13 +91,13 @@ pub struct Followed {
     pub services: u32,
     /// Number of instances of each service.
     pub instances: u32,
-    /// Time from the command until everything was copied, in seconds.
+    /// Time from the command until the initial sync was complete, in seconds.
     pub copy_seconds: f64,
-    /// Changes afterwards.
+    /// Propagation delays of later changes.
     pub arrivals: Vec<Arrival>,
-    /// Instances that a side did not list at the end.
+    /// Number of instances that either side did not list at the end.
     pub missing: u64,
-    /// Our server, then the followed one.
+    /// Resource usage of the local server, then of the remote one.
     pub costs: Vec<Costs>,
 }
 
@@ -131,7 +131,7 @@ impl fmt::Display for Followed {
 }
 
 impl Followed {
-    /// Whether everything was copied within these times.
+    /// Returns true if the initial sync and all changes completed within these times.
     #[must_use]
     pub fn is_within(&self, copy: Duration, change: Duration) -> bool {
         let longest = self.arrivals.iter().map(|arrival| arrival.longest_ms).max();
@@ -141,10 +141,10 @@ impl Followed {
     }
 }
 
-/// Starts and fills both servers, lets ours follow the other one, and measures.
+/// Starts and fills both servers, starts the sync from the remote server, and measures it.
 pub async fn run(plan: &FollowPlan) -> anyhow::Result<Followed> {
     let copies = (plan.services / 2 * plan.instances) as usize;
-    // Our server removes more than a tenth of all copies within a minute only after 30 s.
+    // The local server delays removals by 30 s if they affect more than a tenth of all copies within a minute.
     anyhow::ensure!(
         copies >= plan.changes * 10,
         "with {} changes, each side needs {} instances, got {copies}",
@@ -162,7 +162,7 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<Followed> {
         (there.addresses[0].parse()?, here.addresses[0].parse()?);
     fill_configs(plan, there_at).await?;
     let half = plan.services / 2;
-    // The instances stay registered as long as these connections.
+    // The instances stay registered as long as these connections are open.
     let _there = register_all(there_at, 0..half, plan).await?;
     let _here = register_all(here_at, half..plan.services, plan).await?;
 
@@ -221,7 +221,7 @@ fn service(number: u32) -> String {
     format!("load.follow.{number}")
 }
 
-/// Number of an instance, from which its address is made.
+/// Returns the number of an instance, from which its address is derived.
 fn instance(service: u32, number: u32, plan: &FollowPlan) -> u32 {
     service * plan.instances + number
 }
@@ -269,7 +269,7 @@ async fn wait_until_copied(plan: &FollowPlan, console: &mut Asker) -> anyhow::Re
     loop {
         let status = console.status().await?;
         let count = |name: &str| status.get(name).and_then(Value::as_u64).unwrap_or_default();
-        // A probe of each server is a config, too.
+        // The readiness probe of each server also counts as a config.
         let has_all = count("configs") >= u64::from(plan.configs)
             && count("copiesHere") >= half
             && count("copiesThere") >= rest;
@@ -282,7 +282,7 @@ async fn wait_until_copied(plan: &FollowPlan, console: &mut Asker) -> anyhow::Re
     }
 }
 
-/// Changes configs and instances on each side, and times until the other side has the change.
+/// Changes configs and instances on each side, and measures the time until the other side has each change.
 async fn arrivals(plan: &FollowPlan, here: SocketAddr, there: SocketAddr) -> anyhow::Result<Vec<Arrival>> {
     let mut found = Vec::new();
     for (from, to, side) in [(there, here, "there"), (here, there, "here")] {
@@ -325,7 +325,7 @@ async fn arrivals(plan: &FollowPlan, here: SocketAddr, there: SocketAddr) -> any
     Ok(found)
 }
 
-/// Publishes a config on one side, and times until the other one has it.
+/// Publishes a config on one side, and measures the time until the other side has it.
 async fn published(from: SocketAddr, to: SocketAddr, key: &str, content: &str) -> anyhow::Result<Duration> {
     Asker::of(from).publish(key, content).await?;
     let has_it = async |reader: &mut Asker| anyhow::Ok(reader.config(key).await?.as_deref() == Some(content));
@@ -345,7 +345,7 @@ impl Arrival {
     }
 }
 
-/// Time until a reader sees something.
+/// Measures the time until a reader observes a change.
 async fn arrived(
     reader: &mut Asker,
     mut is_there: impl AsyncFnMut(&mut Asker) -> anyhow::Result<bool>,

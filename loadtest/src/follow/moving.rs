@@ -1,8 +1,9 @@
-//! Applications that move from r-nacos to a cluster of ours while subscribers on both sides watch them.
+//! Simulates a live migration of applications from r-nacos to an rnacos cluster, while subscribers on both sides watch
+//! them.
 //!
-//! Each service has two instances. The first ones move one after the other; meanwhile the node that follows is killed.
-//! Then r-nacos is killed and started again, and the second ones move. Every list that a subscriber or reader gets is
-//! compared with what runs at that moment.
+//! Each service has two instances. The first instances migrate one at a time, and meanwhile the syncing node is killed.
+//! Then r-nacos is killed and restarted, and the second instances migrate. Every list that a subscriber or reader
+//! receives is compared with the instances running at that moment.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -30,46 +31,46 @@ use crate::process::Scratch;
 
 /// Number of instances of each service.
 const INSTANCES: u32 = 2;
-/// Number of our nodes.
+/// Number of rnacos nodes.
 const NODES: usize = 3;
 /// Time that an application needs to stop and start.
 const RESTART: Duration = Duration::from_millis(500);
-/// Interval at which clients look whether they have to connect again, or to move.
+/// Interval at which clients check whether they have to reconnect or migrate.
 const LOOK: Duration = Duration::from_millis(50);
-/// Pause between two complete readings of all lists.
+/// Delay between two full reads of all lists.
 const READ_EVERY: Duration = Duration::from_millis(500);
-/// Time limit of a connection with its first request. Hundreds of clients connect at the same time.
+/// Timeout for connecting and sending the first request. Hundreds of clients connect at the same time.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Time after which the run is given up if r-nacos has not all instances again.
+/// Time after which the run is aborted if r-nacos does not list all instances again.
 const WHOLE_PATIENCE: Duration = Duration::from_secs(120);
-/// Time for the first copy, and for the end of the last moves to arrive on the other side.
+/// Time for the initial sync, and for the last migrations to propagate to the other side.
 const SETTLE: Duration = Duration::from_secs(20);
 
 /// Parameters of the run.
 #[derive(Debug, Clone)]
 pub struct MovingPlan {
-    /// Our server.
+    /// Path to the rnacos binary.
     pub server: PathBuf,
     /// Binary of r-nacos.
     pub r_nacos: PathBuf,
     /// Number of services.
     pub services: u32,
-    /// Duration of all moves.
+    /// Total duration of the migrations.
     pub moves: Duration,
-    /// Whether nothing follows and nothing moves. Then the run shows what r-nacos alone loses when it restarts.
+    /// Whether sync and migration are disabled. The run then shows what r-nacos by itself loses when it restarts.
     pub is_alone: bool,
 }
 
-/// Results.
+/// Results of a migration run.
 #[derive(Debug, Clone, Serialize)]
 pub struct Moved {
     /// Number of services.
     pub services: u32,
-    /// Number of applications that have moved.
+    /// Number of applications that have migrated.
     pub moved: u32,
-    /// What readers of our nodes have found.
+    /// List statistics of the rnacos nodes.
     pub here: Found,
-    /// What readers of r-nacos have found, except while it restarted.
+    /// List statistics of r-nacos, excluding its restart.
     pub there: Found,
     /// Time from the restart of r-nacos until it listed everything again, in seconds.
     pub whole_seconds: f64,
@@ -99,14 +100,14 @@ impl fmt::Display for Moved {
 }
 
 impl Moved {
-    /// Whether nobody has missed a live instance.
+    /// Returns true if no list was missing a live instance.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.here.incomplete == 0 && self.there.incomplete == 0 && self.whole_seconds <= 30.0
     }
 }
 
-/// Where an application registers, and when it moves.
+/// Where an application registers, and when it migrates.
 #[derive(Debug, Clone)]
 struct Route {
     there: SocketAddr,
@@ -114,7 +115,7 @@ struct Route {
     moves_at: Option<Instant>,
 }
 
-/// Starts all servers and applications, moves the applications, and judges what subscribers see.
+/// Starts all servers and applications, migrates the applications, and checks the lists that subscribers receive.
 pub async fn run(plan: &MovingPlan) -> anyhow::Result<Moved> {
     let scratch = Scratch::new(None, "loadtest-moving")?;
     let r_nacos = Server {
@@ -137,7 +138,7 @@ pub async fn run(plan: &MovingPlan) -> anyhow::Result<Moved> {
     let mut clients = JoinSet::new();
     let begun = Instant::now();
     let half = plan.moves / 2;
-    // The moves begin when everything is copied, and pause while r-nacos restarts.
+    // The migrations begin after the initial sync, and pause while r-nacos restarts.
     let first = begun + SETTLE * 2;
     let restart = first + half + SETTLE;
     let second = restart + SETTLE * 3;
@@ -190,8 +191,8 @@ pub async fn run(plan: &MovingPlan) -> anyhow::Result<Moved> {
     })
 }
 
-/// Kills r-nacos and starts it again. Returns the time until it listed everything, and how many services it listed without
-/// a live instance before.
+/// Kills and restarts r-nacos. Returns the time until it listed all instances, and the number of services that it
+/// listed without a live instance until then.
 async fn restart_r_nacos(
     there: &mut Running,
     at: SocketAddr,
@@ -214,7 +215,7 @@ async fn restart_r_nacos(
                     }
                     is_whole &= settled.iter().all(|one| listed.contains(one));
                 }
-                // It does not answer yet.
+                // r-nacos is not responding yet.
                 _ => {
                     is_whole = false;
                     break;
@@ -234,7 +235,7 @@ async fn restart_r_nacos(
     Ok((begun.elapsed().as_secs_f64(), emptied.len() as u32))
 }
 
-/// Position of the node that leads, and therefore follows.
+/// Returns the index of the Raft leader, which is the node that runs the sync.
 async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
     for (place, at) in nodes.iter().enumerate() {
         let metrics = metrics_text(*at).await.unwrap_or_default();
@@ -245,7 +246,7 @@ async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
     anyhow::bail!("no node is the leader")
 }
 
-/// Runs an application with one instance. It connects again like an SDK, and moves at its time.
+/// Runs an application with one instance. It reconnects like an SDK, and migrates at its scheduled time.
 async fn application(instance: u32, route: Route, ledger: Arc<Ledger>) {
     let name = service(instance / INSTANCES);
     let (mut has_moved, mut attempts) = (false, instance as usize);
@@ -278,7 +279,7 @@ async fn application(instance: u32, route: Route, ledger: Arc<Ledger>) {
     }
 }
 
-/// Subscribes to all services at a node, and judges every list that it gets.
+/// Subscribes to all services on a node, and checks every list that it receives.
 async fn subscriber(side: Side, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
     let judging = Arc::clone(&ledger);
     let on_push: OnPush = Arc::new(move |push: &Payload| {
@@ -325,13 +326,13 @@ async fn subscribed(at: SocketAddr, services: u32, on_push: &OnPush) -> anyhow::
     Ok(sdk)
 }
 
-/// Reads the lists of all services again and again.
+/// Repeatedly reads the lists of all services.
 async fn reader(side: Side, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
     let mut asker = Asker::of(at);
     loop {
         for number in 0..services {
             let settled = ledger.settled(number);
-            // A server that does not answer, or says that it cannot yet, misleads nobody.
+            // A missing response or a "not ready" error is not a wrong list.
             if let Ok(Some(listed)) = asker.instances(&service(number)).await {
                 ledger.judge(side, number, &settled, &listed);
             }

@@ -1,4 +1,4 @@
-//! The two servers of a measurement: ours, and the one that it follows.
+//! The two servers of a sync measurement: the local rnacos and the remote registry.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,15 +14,15 @@ use crate::naming::{Listed, list_request};
 use crate::peers::{Node, Peer, Running};
 use crate::run::{CONFIGS, Check};
 
-/// The route for everything about following.
+/// The API route for sync operations.
 pub(super) const FOLLOW: &str = "/nacos/v3/console/rnacos/follow";
-/// Time limit of a request. The first lists of a loaded server take long.
+/// Request timeout. The first list queries on a loaded server are slow.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Group of all configs.
 pub(super) const GROUP: &str = crate::naming::GROUP;
 
-/// A server binary: ours, or that of r-nacos.
+/// A server binary: rnacos or r-nacos.
 #[derive(Debug, Clone)]
 pub struct Server {
     /// Path of the program.
@@ -32,7 +32,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// The server as a description that can be started.
+    /// Returns a peer description from which the server can be started.
     pub(super) fn peer(&self, nodes: usize) -> Peer {
         let nodes = (1..=nodes).map(|number| self.node(number, nodes)).collect();
         Peer {
@@ -75,14 +75,14 @@ impl Server {
         }
     }
 
-    /// Starts it in a folder of its own.
+    /// Starts the server in its own directory.
     pub(super) async fn start(&self, nodes: usize, folder: &Path) -> anyhow::Result<Running> {
         let folder = folder.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
         Running::start(&self.peer(nodes), &folder).await
     }
 }
 
-/// Sends requests to a node, one after the other.
+/// Sends requests to a node sequentially.
 #[derive(Debug)]
 pub(super) struct Asker {
     pub(super) address: SocketAddr,
@@ -151,7 +151,7 @@ impl Asker {
         Ok((status == 200).then(|| String::from_utf8_lossy(&body).into_owned()))
     }
 
-    /// Numbers of the instances that a reader sees; `None` if the server does not answer the query now.
+    /// Returns the numbers of the listed instances, or `None` if the server currently cannot serve the query.
     pub(super) async fn instances(&mut self, service: &str) -> anyhow::Result<Option<Vec<u32>>> {
         list_request(&mut self.request, &self.address.to_string(), service);
         let (status, body) = self.send().await?;
@@ -161,7 +161,7 @@ impl Asker {
         Ok(Some(Listed::read(&body)?.instances()))
     }
 
-    /// Begins to follow the other server.
+    /// Starts syncing with the other server.
     pub(super) async fn follow(&mut self, other: SocketAddr) -> anyhow::Result<()> {
         let url = format!("http://{other}");
         let begun = tokio::time::Instant::now();
@@ -177,7 +177,7 @@ impl Asker {
         }
     }
 
-    /// How far it is.
+    /// Returns the sync status.
     pub(super) async fn status(&mut self) -> anyhow::Result<Value> {
         let (_, body) = self.get(FOLLOW).await?;
         let mut answer: Value = serde_json::from_slice(&body)?;

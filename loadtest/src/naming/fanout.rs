@@ -29,7 +29,7 @@ pub const CHANGE: &str = "change";
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutFigures> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
-    // Each run uses a new name, so that remains of earlier runs do not matter.
+    // Each run uses a new name, so that leftovers from earlier runs do not matter.
     let name = format!("load.fanout.{}.{}", std::process::id(), plan.clients);
     let owners = owners(&name, &http).await?;
     measure(plan, &http, Service { name, owners }).await
@@ -42,7 +42,7 @@ struct Service {
 }
 
 impl Subject for Service {
-    /// The pause is longer than any server collects changes before a push, so each change is pushed separately.
+    /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
 
     fn tells(&self) -> Tells {

@@ -1,5 +1,5 @@
-//! Measures the costs of many instances: memory per instance, CPU time for their beats, traffic between the nodes,
-//! and the time until a node that was killed has all instances again.
+//! Measures the cost of many instances: memory per instance, CPU time for their heartbeats, traffic between the nodes,
+//! and the time until a killed node has all instances again.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ const FILL_PATIENCE: Duration = Duration::from_secs(600);
 /// Maximum time from the last acknowledgement until every node lists all instances.
 const SPREAD_PATIENCE: Duration = Duration::from_secs(120);
 
-/// Maximum time from the start of a killed node until it lists all instances.
+/// Maximum time from the restart of a killed node until it lists all instances.
 const LOAD_PATIENCE: Duration = Duration::from_secs(120);
 
 /// Timeout of a request.
@@ -38,19 +38,19 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Number of connections that request lists.
 const READERS: usize = 16;
 
-/// Number of connections that register instances and send beats over HTTP.
+/// Number of connections that register instances and send heartbeats over HTTP.
 const HTTP_CONNECTIONS: usize = 64;
 
-/// Pause between the last registration and the measurement of a server without other requests.
+/// Delay between the last registration and the measurement of the idle server.
 const SETTLE: Duration = Duration::from_secs(10);
 
 /// Protocol by which instances are registered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Over {
-    /// HTTP, with a beat every five seconds each.
+    /// HTTP, with a heartbeat per instance every five seconds.
     Http,
-    /// gRPC, over connections that hold many each.
+    /// gRPC, with many instances per connection.
     Grpc,
 }
 
@@ -62,7 +62,7 @@ pub struct FillPlan {
     /// HTTP `host:port` of each node. If there are several, the last one gets no clients, so that it can be
     /// restarted.
     pub addresses: Vec<String>,
-    /// Process ids of the nodes.
+    /// Process IDs of the nodes.
     pub pids: Vec<u32>,
     /// Protocol.
     pub over: Over,
@@ -72,7 +72,7 @@ pub struct FillPlan {
     pub services: u32,
     /// Number of gRPC connections that register instances.
     pub connections: usize,
-    /// Duration of the measurement during which only beats are sent.
+    /// Duration of the measurement during which only heartbeats are sent.
     pub rest: Duration,
 }
 
@@ -81,7 +81,7 @@ impl FillPlan {
         service_name(instance % self.services.max(1))
     }
 
-    /// Numbers of the instances in a service.
+    /// Number of instances in a service.
     fn of_service(&self, service: u32) -> usize {
         let services = self.services.max(1);
         let one_more = u32::from(service < self.instances % services);
@@ -100,7 +100,7 @@ fn service_name(service: u32) -> String {
     format!("load.fill.{service}")
 }
 
-/// Results.
+/// Results of a fill run.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Filled {
     /// Name of the server.
@@ -122,19 +122,19 @@ pub struct Filled {
     pub spread_seconds: f64,
     /// Growth of the nodes' resident memory per instance and node, in bytes.
     pub rss_bytes_per_instance: f64,
-    /// Resident memory of all nodes while only beats are sent, in MiB.
+    /// Resident memory of all nodes while only heartbeats are sent, in MiB.
     pub rss_mib: f64,
-    /// CPU time of all nodes while only beats are sent, in percent of one core.
+    /// CPU time of all nodes while only heartbeats are sent, in percent of one core.
     pub rest_cpu_percent: f64,
-    /// The same before the first registration.
+    /// CPU time of all nodes before the first registration, in percent of one core.
     pub empty_cpu_percent: f64,
-    /// Beats per second.
+    /// Heartbeats per second.
     pub beats_per_second: f64,
-    /// Latency of beats.
+    /// Latency of heartbeats.
     pub beat_us: Option<Latency>,
-    /// Number of beats for instances that the server did not know, and of failed requests.
+    /// Number of heartbeats for instances that the server did not know, and of failed requests.
     pub trouble: (u64, u64),
-    /// Traffic between the nodes in bytes per second and node: while only beats are sent, and before the first
+    /// Traffic between the nodes in bytes per second and node: while only heartbeats are sent, and before the first
     /// registration.
     pub peer_bytes_per_second: Option<(f64, f64)>,
     /// Number of instances that were missing in the list of a node.
@@ -143,14 +143,14 @@ pub struct Filled {
     pub load: Option<Load>,
 }
 
-/// Results for a node that was killed and started again.
+/// Results for a node that was killed and restarted.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub struct Load {
     /// Time from its start until it listed all instances, in seconds. It includes the time to request the lists.
     pub seconds: f64,
-    /// Time until it answered the first list with 200.
+    /// Time until it first returned a list with status 200.
     pub first_answer_seconds: f64,
-    /// Number of lists that were answered with 200 but were incomplete, and how many of these were empty.
+    /// Number of incomplete lists that were returned with status 200, and how many of these were empty.
     pub partial: (u64, u64),
     /// Traffic between the nodes during this time, in bytes.
     pub peer_bytes: Option<u64>,
@@ -205,7 +205,7 @@ impl fmt::Display for Filled {
     }
 }
 
-/// Connections that keep the instances registered. The instances end when this is dropped.
+/// Connections that keep the instances registered. Dropping them removes the instances.
 enum Owners {
     Beats(Keepers),
     Connections { _held: Vec<Sdk> },
@@ -283,7 +283,7 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<Full> {
 }
 
 impl Full {
-    /// Observes the last node after `restart` has killed and started it, until it has all instances.
+    /// Observes the last node after `restart` has killed and restarted it, until it has all instances.
     pub async fn load(&mut self, restart: impl FnOnce() -> anyhow::Result<Vec<u32>>) -> anyhow::Result<()> {
         let last = *self.http.last().context("no node")?;
         let before = Traffic::between(&self.plan.pids);
@@ -301,7 +301,7 @@ impl Full {
         Ok(())
     }
 
-    /// The results, including those of the beats.
+    /// Returns the results, including those of the heartbeats.
     #[must_use]
     pub fn finish(mut self) -> Filled {
         if let Owners::Beats(keepers) = &self.owners {
@@ -360,7 +360,7 @@ async fn own(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<Owners> {
     }
 }
 
-/// Resources used by a server while only beats are sent.
+/// Resources used by a server while only heartbeats are sent.
 struct Rest {
     cpu_percent: f64,
     peer_bytes_per_second: Option<f64>,
@@ -383,7 +383,7 @@ async fn at_rest(plan: &FillPlan, duration: Duration) -> anyhow::Result<Rest> {
     })
 }
 
-/// Lists of a restarted node, until it had all instances.
+/// Statistics of the lists that a restarted node returned until it had all instances.
 #[derive(Debug, Default)]
 struct Swept {
     first_answer: Option<Instant>,
@@ -432,7 +432,7 @@ async fn wait_until_complete(
     Ok(all)
 }
 
-/// Number of instances in an answer with status 200.
+/// Requests a list, and returns its number of instances if the status is 200.
 async fn ask(connection: &mut Option<Connection>, address: SocketAddr, request: &[u8]) -> Option<usize> {
     if connection.as_ref().is_none_or(|connection| !connection.usable()) {
         *connection = Some(timeout(PATIENCE, Connection::open(address)).await.ok()?.ok()?);

@@ -1,7 +1,7 @@
-//! Instances that are registered over HTTP and kept alive by beats, as older SDKs do.
+//! Instances that are registered over HTTP and kept alive by heartbeats, as older SDKs do.
 //!
-//! Beats begin while further instances are still being registered. A hundred thousand registrations can take longer
-//! than an instance exists without a beat.
+//! Heartbeats begin while other instances are still being registered, since a hundred thousand registrations can take
+//! longer than the heartbeat timeout.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::content::Dice;
 use crate::figures::{histogram, record};
 use crate::http::Connection;
 
-/// Interval between two beats of an instance, the same as in SDKs.
+/// Interval between two heartbeats of an instance, the same as in SDKs.
 pub const BEAT: Duration = Duration::from_secs(5);
 
 /// Timeout of a request. SDKs use three seconds.
@@ -33,11 +33,11 @@ const FAILED_PAUSE: Duration = Duration::from_millis(50);
 pub struct Found {
     /// Acknowledged registrations.
     pub registered: AtomicUsize,
-    /// Beats that were answered with 10200.
+    /// Heartbeats that returned 10200.
     pub beats: AtomicU64,
-    /// Beats that were answered with 20404: the server does not know the instance.
+    /// Heartbeats that returned 20404: the server does not know the instance.
     pub unknown: AtomicU64,
-    /// Requests without an answer, or with an unexpected one.
+    /// Requests without a response, or with an unexpected one.
     pub failed: AtomicU64,
     first_failure: Mutex<Option<String>>,
     latencies: Mutex<Histogram<u64>>,
@@ -55,7 +55,7 @@ impl Found {
         }
     }
 
-    /// Latencies of all beats so far.
+    /// Latencies of all heartbeats so far.
     pub fn latencies(&self) -> MutexGuard<'_, Histogram<u64>> {
         self.latencies.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -76,7 +76,7 @@ impl Found {
     }
 }
 
-/// Connections that keep instances registered. They end when this is dropped.
+/// Connections that keep instances registered. They are closed on drop.
 #[derive(Debug)]
 pub struct Keepers {
     tasks: JoinSet<()>,
@@ -87,14 +87,14 @@ pub struct Keepers {
 /// A connection and its instances.
 struct Keeper {
     addresses: Arc<[SocketAddr]>,
-    /// Position of the address in use. After a failure the next one is used, as in SDKs.
+    /// Index of the address in use. After a failure the next one is used, as in SDKs.
     at: usize,
     connection: Option<Connection>,
     found: Arc<Found>,
     service_of: Arc<dyn Fn(u32) -> String + Send + Sync>,
-    /// Instances that are not registered, or no longer.
+    /// Instances that need to be registered or re-registered.
     fresh: VecDeque<u32>,
-    /// The registered instances, ordered by the time of their next beat.
+    /// The registered instances, ordered by the time of their next heartbeat.
     due: VecDeque<(Instant, u32)>,
     dice: Dice,
     request: Vec<u8>,
@@ -184,8 +184,8 @@ impl Keeper {
         match self.exchange().await {
             Ok(body) if body == b"ok" => {
                 self.found.registered.fetch_add(1, Ordering::Relaxed);
-                // First beats are distributed over one interval, as if the clients had started one by one. The order
-                // by time remains nearly correct, and no beat is late by more than one interval.
+                // First heartbeats are spread over one interval, as if the clients had started one by one. The queue
+                // remains nearly sorted, and no heartbeat is late by more than one interval.
                 let first = self.dice.between(0, BEAT.as_millis() as u64);
                 self.due
                     .push_back((Instant::now() + Duration::from_millis(first), instance));
@@ -240,7 +240,7 @@ impl Keeper {
         sleep(FAILED_PAUSE).await;
     }
 
-    /// Sends the request, and returns the body of an answer with status 200.
+    /// Sends the request, and returns the response body. Fails unless the status is 200.
     async fn exchange(&mut self) -> anyhow::Result<Vec<u8>> {
         let address = self.address();
         let mut connection = match self.connection.take() {

@@ -1,7 +1,7 @@
 //! Instances and services for load tests, and the requests for them.
 //!
-//! Every instance has a number, and its address is derived from this number. So an answer can be checked without
-//! stored data: the address tells to which service an instance belongs.
+//! Every instance has a number, from which its address is derived. A response can therefore be checked without stored
+//! data: the address determines the service to which an instance belongs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ pub const INSTANCE: &str = "/nacos/v1/ns/instance";
 
 /// Group of all services in load tests, which distinguishes them from real ones.
 pub const GROUP: &str = "loadtest";
-/// Their namespace. Over gRPC, Java Nacos takes a blank one for another than that of HTTP.
+/// Namespace of all services in load tests. Java Nacos resolves a blank namespace differently over gRPC than over HTTP.
 pub const NAMESPACE: &str = "public";
 
 /// Port of every instance.
@@ -60,7 +60,7 @@ pub struct Host<'a> {
     pub ip: Cow<'a, str>,
     /// Port of the instance.
     pub port: u16,
-    /// Health as the server knows it.
+    /// Health status according to the server.
     #[serde(default)]
     pub healthy: bool,
     /// Metadata of the registration.
@@ -68,25 +68,25 @@ pub struct Host<'a> {
     pub metadata: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
 }
 
-/// Those parts of an HTTP list that are checked.
+/// The fields of an HTTP instance list that are checked.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Listed<'a> {
     /// Instances.
     #[serde(borrow)]
     pub hosts: Vec<Host<'a>>,
-    /// Stamp of the service.
+    /// Version stamp of the service.
     #[serde(default)]
     pub last_ref_time: i64,
 }
 
 impl<'a> Listed<'a> {
-    /// Parses the body of an answer.
+    /// Parses a response body.
     pub fn read(body: &'a [u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(body)
     }
 
-    /// Converts the service in an answer or push over gRPC.
+    /// Converts the service in a gRPC response or push.
     #[must_use]
     pub fn of(info: ServiceInfo<'a>) -> Self {
         let hosts = info.hosts.into_iter().map(|host| Host {
@@ -155,7 +155,7 @@ impl Registration<'_> {
         );
     }
 
-    /// Replaces the contents of `out` by a beat that only names the instance.
+    /// Replaces the contents of `out` with a lightweight heartbeat that only identifies the instance.
     pub fn beat(&self, out: &mut Vec<u8>, authority: &str) {
         let target = format!("{INSTANCE}/beat?{}", self.pairs(false));
         write_request(out, "PUT", authority, &target);
@@ -194,7 +194,7 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
     write_request(out, "GET", authority, &format!("{INSTANCE}/list?{query}"));
 }
 
-/// The code in the answer to a beat: 10200, or 20404 if the server does not know the instance.
+/// Returns the code in a heartbeat response: 10200, or 20404 if the server does not know the instance.
 #[must_use]
 pub fn beat_code(body: &[u8]) -> Option<u64> {
     let answer: serde_json::Value = serde_json::from_slice(body).ok()?;

@@ -34,7 +34,7 @@ const POLL: Duration = Duration::from_millis(1);
 /// Pause between two registrations.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Maximum number of pushes that wait to be evaluated. Further ones are dropped, and their registrations are then
+/// Maximum number of pushes that wait to be evaluated. Additional ones are dropped, and their registrations are then
 /// reported as missing.
 const PUSHES_MAX: usize = 1024;
 
@@ -219,7 +219,7 @@ fn note(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u64 {
     seen.iter().filter(|one| one.is_none()).count() as u64
 }
 
-/// Times at which the other nodes showed a registration.
+/// Times at which a registration became visible on the other nodes.
 struct Seen {
     acknowledged: Duration,
     listed: Vec<Option<Duration>>,

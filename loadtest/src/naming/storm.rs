@@ -50,7 +50,7 @@ pub struct StormPlan {
     pub addresses: Vec<String>,
     /// Number of subscribers.
     pub clients: usize,
-    /// Number of instances, each with a connection of its own.
+    /// Number of instances, each with its own connection.
     pub instances: u32,
     /// Time over which the restarts are distributed evenly.
     pub duration: Duration,
@@ -58,7 +58,7 @@ pub struct StormPlan {
     pub pids: Vec<u32>,
 }
 
-/// Results.
+/// Results of a rolling restart.
 #[derive(Debug, Clone, Serialize)]
 pub struct StormFigures {
     /// Name of the server.
@@ -282,7 +282,7 @@ async fn wait_for_quiet(board: &Board) {
     }
 }
 
-/// Restarts each instance at its time, and returns the new connections.
+/// Restarts each instance at its scheduled time, and returns the new connections.
 async fn restart_all(
     plan: &StormPlan,
     http: &[SocketAddr],

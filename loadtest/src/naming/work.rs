@@ -25,12 +25,12 @@ pub(crate) const HOSTS: u32 = 10;
 /// Number of concurrent requests outside the measured part.
 const HELPERS: usize = 32;
 
-/// Maximum age of an instance without beats that is checked after the run. After 15 s such an instance becomes
+/// Maximum age of an instance without heartbeats that is checked after the run. After 15 s such an instance becomes
 /// unhealthy, and after 30 s it is removed.
 const FRESH: Duration = Duration::from_secs(12);
 
-/// Number of services that are checked on each address after a run with registrations. They are selected at equal
-/// distances.
+/// Number of services that are checked on each address after a run with registrations. They are sampled at even
+/// intervals.
 const LOOKED_AT_MAX: usize = 2_000;
 
 /// Assignment of instances to services.
@@ -57,8 +57,8 @@ impl Layout {
         format!("{}.{number}", self.prefix)
     }
 
-    /// Service and number of the `turn`-th new instance of a connection. Each is in another service, since a gRPC
-    /// connection can have only one instance per service.
+    /// Returns the service and number of the `turn`-th new instance of a connection. Each is in a different service,
+    /// since a gRPC connection can have only one instance per service.
     fn fresh(&self, connection: u32, turn: u32) -> (u32, u32) {
         let service = turn.wrapping_mul(self.groups) + connection % self.groups;
         let instance = service.wrapping_mul(self.side_by_side) + connection / self.groups;
@@ -87,9 +87,9 @@ pub(crate) struct Part {
     services: u32,
     authority: String,
     request: Vec<u8>,
-    /// Last correct answer for each service. An identical answer need not be parsed again.
+    /// Last correct response for each service. An identical response need not be parsed again.
     seen: HashMap<u32, Vec<u8>>,
-    /// Acknowledged turns with their times.
+    /// Time and sequence number of each acknowledged registration.
     registered: Vec<(Instant, u32)>,
 }
 
@@ -205,8 +205,8 @@ async fn register_over_grpc(sdk: &mut Sdk, service: &str, instance: u32) -> Resu
     Ok(())
 }
 
-/// True if the answer has the instances of this service. If the same bytes were correct before, they are not parsed
-/// again.
+/// Returns true if the response has the instances of this service. If the same bytes were correct before, they are not
+/// parsed again.
 fn is_listed(seen: &mut HashMap<u32, Vec<u8>>, check: Check, service: u32, body: &[u8]) -> bool {
     if seen.get(&service).is_some_and(|seen| seen == body) {
         return true;
@@ -225,13 +225,13 @@ fn is_right(check: Check, service: u32, listed: &Listed<'_>) -> bool {
     }
 }
 
-/// Connections with the instances that a run requests. The instances end when this is dropped.
+/// Connections that own the instances that a run queries. Dropping them removes the instances.
 #[derive(Debug, Default)]
 pub(crate) struct Prepared {
     _owners: Vec<Sdk>,
 }
 
-/// Registers the instances for the beats or lists of the run, and waits until every address has them.
+/// Registers the instances for the heartbeats or list queries of the run, and waits until every address has them.
 pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Result<Prepared> {
     let layout = Layout::new(plan);
     if plan.check == Check::Length || plan.work.is_register() {
@@ -293,7 +293,8 @@ pub(crate) async fn look_back(
     let begun = Instant::now();
     let mut expected: HashMap<u32, Vec<u32>> = HashMap::new();
     for (at, service, instance) in parts.flat_map(Part::registered) {
-        // Over HTTP no beats are sent, so old instances have expired. Over gRPC the connections keep the instances.
+        // Over HTTP no heartbeats are sent, so old instances have expired. Over gRPC the connections keep the instances
+        // alive.
         if plan.work == Work::GrpcRegister || begun.duration_since(at) < FRESH {
             expected.entry(service).or_default().push(instance);
         }
@@ -363,7 +364,7 @@ async fn look_for(
 }
 
 /// Removes the instances that a run registered over HTTP, so that they do not expire during the next run. Those
-/// registered over gRPC end with their connections; this function waits for that.
+/// registered over gRPC are removed when their connections close; this function waits for that.
 pub(crate) async fn clear(plan: &Plan, addresses: &[SocketAddr], parts: Vec<Part>) -> anyhow::Result<()> {
     if plan.check == Check::Length {
         return Ok(());
@@ -414,7 +415,7 @@ async fn deregister_all(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) -
     join_all(of_part).await.map(|_| ())
 }
 
-/// Waits until the last services of a run over gRPC are empty. The duration is not judged.
+/// Waits until the last services of a gRPC run are empty. The duration is not evaluated.
 async fn wait_until_gone(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) -> anyhow::Result<()> {
     let layout = Layout::new(plan);
     let mut request = Vec::new();
@@ -433,7 +434,7 @@ async fn wait_until_gone(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) 
     Ok(())
 }
 
-/// Sends one request for each instance of the filled services. Each must be answered with 200.
+/// Sends one request for each instance of the filled services. Each must return 200.
 async fn for_all_http(
     plan: &Plan,
     addresses: &[SocketAddr],
@@ -499,7 +500,7 @@ mod tests {
         assert!(is_listed(&mut seen, Check::Length, 3, stranger.as_bytes()));
     }
 
-    /// The minimal server answers every kind of work, but stores no instances that could be checked.
+    /// The minimal server handles every workload, but stores no instances that could be checked.
     #[tokio::test]
     async fn every_kind_of_work_is_answered_by_the_floor_and_strangers_are_seen() {
         let scratch = crate::process::Scratch::new(None, "loadtest-naming").expect("scratch");

@@ -1,5 +1,5 @@
-//! Messages of the AI registry: MCP servers (3.0), agents (3.1) and prompts (3.2). Specifications and cards have open
-//! content, so they are passed on as JSON.
+//! Messages of the AI registry: MCP servers (3.0), agents (3.1) and prompts (3.2). Specifications and cards have no
+//! fixed schema, so they are passed through as JSON.
 
 use super::Text;
 use super::message::{requests, responses};
@@ -20,7 +20,7 @@ requests! { "ai";
     ReleaseMcpServerRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
-        /// Name of the server. The one in the specification counts.
+        /// Name of the server. The name in the specification takes precedence.
         name: Text<'a> = "mcpName",
         /// The server.
         server: Json<'a> = "serverSpecification",
@@ -44,7 +44,7 @@ requests! { "ai";
         address: Text<'a> = "address",
         /// Port.
         port: i32 = "port",
-        /// The version that it serves; the latest one if it is missing.
+        /// The version that the address serves; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
         /// `registerEndpoint` or `deregisterEndpoint`.
         kind: Text<'a> = "type",
@@ -58,7 +58,7 @@ requests! { "ai";
         name: Text<'a> = "agentName",
         /// Version of the agent; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
-        /// `URL`, `SERVICE`, or blank for what was released.
+        /// `URL`, `SERVICE`, or blank for the type that was released.
         registration_type: Option<Text<'a>> = "registrationType",
     }
 
@@ -66,7 +66,7 @@ requests! { "ai";
     ReleaseAgentCardRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
-        /// Name of the agent. The one in the card counts.
+        /// Name of the agent. The name in the card takes precedence.
         name: Text<'a> = "agentName",
         /// The card.
         card: Json<'a> = "agentCard",
@@ -106,48 +106,48 @@ requests! { "ai";
         name: Text<'a> = "promptKey",
         /// Version of the prompt.
         version: Option<Text<'a>> = "version",
-        /// A label, which counts without a version.
+        /// A label, used if no version is specified.
         label: Option<Text<'a>> = "label",
-        /// MD5 of what the client has.
+        /// MD5 of the client's current content.
         md5: Option<Text<'a>> = "md5",
     }
 }
 
 responses! {
-    /// Answer to [`QueryMcpServerRequest`].
+    /// Response to [`QueryMcpServerRequest`].
     QueryMcpServerResponse {
         /// The server.
         server: Json<'a> = "mcpServerDetailInfo",
     }
 
-    /// Answer to [`ReleaseMcpServerRequest`].
+    /// Response to [`ReleaseMcpServerRequest`].
     ReleaseMcpServerResponse {
-        /// Id of the server.
+        /// ID of the server.
         id: Option<Text<'a>> = "mcpId",
     }
 
-    /// Answer to [`McpServerEndpointRequest`].
+    /// Response to [`McpServerEndpointRequest`].
     McpServerEndpointResponse {
         /// The `type` of the request.
         kind: Text<'a> = "type",
     }
 
-    /// Answer to [`QueryAgentCardRequest`].
+    /// Response to [`QueryAgentCardRequest`].
     QueryAgentCardResponse {
         /// The card.
         card: Json<'a> = "agentCardDetailInfo",
     }
 
-    /// Answer to [`ReleaseAgentCardRequest`].
+    /// Response to [`ReleaseAgentCardRequest`].
     ReleaseAgentCardResponse {}
 
-    /// Answer to [`AgentEndpointRequest`] and [`BatchAgentEndpointRequest`].
+    /// Response to [`AgentEndpointRequest`] and [`BatchAgentEndpointRequest`].
     AgentEndpointResponse {
         /// The `type` of the request; `batchRegisterEndpoint` for a batch.
         kind: Text<'a> = "type",
     }
 
-    /// Answer to [`QueryPromptRequest`].
+    /// Response to [`QueryPromptRequest`].
     QueryPromptResponse {
         /// The prompt.
         prompt: Json<'a> = "promptInfo",

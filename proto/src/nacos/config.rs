@@ -6,15 +6,15 @@ use super::{BTreeMap, Text, TextMap};
 requests! { "config";
     /// Reads one config. Unary.
     ConfigQueryRequest {
-        /// Data id.
+        /// Data ID.
         data_id: Text<'a> = "dataId",
-        /// Group. SDKs send `DEFAULT_GROUP` if the application names none.
+        /// Group. SDKs send `DEFAULT_GROUP` if the application specifies none.
         group: Text<'a> = "group",
-        /// Namespace. Empty, absent and `public` stand for the default one.
+        /// Namespace. Empty, absent and `public` denote the default namespace.
         tenant: Text<'a> = "tenant",
-        /// Requested tag variant. If it does not exist, the answer is "not found".
+        /// Tag of the requested gray version. If it does not exist, the response is "not found".
         tag: Option<Text<'a>> = "tag",
-        /// True if the client asks because of a push. Only for statistics.
+        /// True if the query was triggered by a push. Only used for statistics.
         notify: bool = "notify",
         /// MD5 of the content that the client has (since 3.3). If it is current, the content is not sent again.
         local_md5: Option<Text<'a>> = "localMd5",
@@ -22,30 +22,30 @@ requests! { "config";
 
     /// Stores one config. Unary.
     ConfigPublishRequest {
-        /// Data id.
+        /// Data ID.
         data_id: Text<'a> = "dataId",
         /// Group.
         group: Text<'a> = "group",
         /// Namespace.
         tenant: Text<'a> = "tenant",
-        /// The content. The handler refuses an empty one.
+        /// The content. The handler rejects empty content.
         content: Text<'a> = "content",
-        /// If set, the config is stored only if the MD5 of its present content equals this.
+        /// If set, the config is stored only if the MD5 of its current content equals this.
         cas_md5: Option<Text<'a>> = "casMd5",
-        /// Further properties: `type`, `betaIps`, `tag`, `appName`, `src_user`, `config_tags`, `desc`,
+        /// Additional properties: `type`, `betaIps`, `tag`, `appName`, `src_user`, `config_tags`, `desc`,
         /// `encryptedDataKey` and others.
         addition_map: TextMap<'a> = "additionMap",
     }
 
     /// Removes one config. Succeeds if the config does not exist. Unary.
     ConfigRemoveRequest {
-        /// Data id.
+        /// Data ID.
         data_id: Text<'a> = "dataId",
         /// Group.
         group: Text<'a> = "group",
         /// Namespace.
         tenant: Text<'a> = "tenant",
-        /// If set, only this tag variant is removed.
+        /// If set, only the gray version with this tag is removed.
         tag: Option<Text<'a>> = "tag",
     }
 
@@ -59,7 +59,7 @@ requests! { "config";
 
     /// Server to client: this config has changed. The client then reads it again.
     ConfigChangeNotifyRequest {
-        /// Data id.
+        /// Data ID.
         data_id: Text<'a> = "dataId",
         /// Group.
         group: Text<'a> = "group",
@@ -90,7 +90,7 @@ requests! { "config";
         sync_type: Text<'a> = "syncType",
         /// Number of batches.
         total_batch: i32 = "totalBatch",
-        /// Number of this batch, from 1.
+        /// Number of this batch, starting at 1.
         current_batch: i32 = "currentBatch",
     }
 
@@ -103,7 +103,7 @@ requests! { "config";
         change_type: Text<'a> = "changeType",
     }
 
-    /// Server to client: asks what the client has for some configs.
+    /// Server to client: requests the client's cached state of some configs.
     ClientConfigMetricRequest {
         /// The requested values.
         metrics_keys: Vec<MetricsKey<'a>> = "metricsKeys",
@@ -111,8 +111,8 @@ requests! { "config";
 }
 
 responses! {
-    /// Answer to [`ConfigQueryRequest`]. If the config does not exist, the answer has this type and error code 300.
-    /// Clients would take an `ErrorResponse` for a failure instead of "no content".
+    /// Response to [`ConfigQueryRequest`]. If the config does not exist, the response has this type and error code 300.
+    /// Clients would treat an `ErrorResponse` as a failure instead of "no content".
     ConfigQueryResponse {
         /// The content. Must be present on success.
         content: Option<Text<'a>> = "content",
@@ -122,22 +122,22 @@ responses! {
         content_type: Option<Text<'a>> = "contentType",
         /// Key of an encrypted config. For other configs it may be present or absent.
         encrypted_data_key: Option<Text<'a>> = "encryptedDataKey",
-        /// Time of the last change in ms since the epoch; 0 if the config was not found.
+        /// Time of the last change, as Unix time in milliseconds; 0 if the config was not found.
         last_modified: i64 = "lastModified",
-        /// True for the beta variant. The JSON name is not `isBeta`.
+        /// True for the beta version. The JSON name is not `isBeta`.
         beta: bool = "beta",
-        /// The tag, present only if a tag variant is served. The Go and Python SDKs could not read a text in other
-        /// answers.
+        /// The tag, present only if a tag-based gray version is served. The Go and Python SDKs could not parse a string
+        /// here in other responses.
         tag: Option<Text<'a>> = "tag",
     }
 
-    /// Answer to [`ConfigPublishRequest`].
+    /// Response to [`ConfigPublishRequest`].
     ConfigPublishResponse {}
 
-    /// Answer to [`ConfigRemoveRequest`].
+    /// Response to [`ConfigRemoveRequest`].
     ConfigRemoveResponse {}
 
-    /// Answer to [`ConfigBatchListenRequest`].
+    /// Response to [`ConfigBatchListenRequest`].
     ConfigChangeBatchListenResponse {
         /// The configs whose MD5 differs from that of the client.
         changed_configs: Vec<ConfigKey<'a>> = "changedConfigs",
@@ -146,7 +146,7 @@ responses! {
     /// Acknowledges [`ConfigChangeNotifyRequest`].
     ConfigChangeNotifyResponse {}
 
-    /// Answer to [`ConfigFuzzyWatchRequest`].
+    /// Response to [`ConfigFuzzyWatchRequest`].
     ConfigFuzzyWatchResponse {}
 
     /// Acknowledges [`ConfigFuzzyWatchSyncRequest`].
@@ -155,7 +155,7 @@ responses! {
     /// Acknowledges [`ConfigFuzzyWatchChangeNotifyRequest`].
     ConfigFuzzyWatchChangeNotifyResponse {}
 
-    /// Answer to [`ClientConfigMetricRequest`].
+    /// Response to [`ClientConfigMetricRequest`].
     ClientConfigMetricResponse {
         /// Values by config key, as the client reports them.
         metrics: BTreeMap<Text<'a>, serde_json::Value> = "metrics",
@@ -165,11 +165,11 @@ responses! {
 object! {
     /// A config in a listen request.
     ListenContext {
-        /// Data id.
+        /// Data ID.
         data_id: Text<'a> = "dataId",
         /// Group.
         group: Text<'a> = "group",
-        /// Namespace. The answer must repeat it as it is written here.
+        /// Namespace. The response must echo it exactly.
         tenant: Text<'a> = "tenant",
         /// MD5 of the content that the client has; empty if it has none.
         md5: Text<'a> = "md5",
@@ -181,7 +181,7 @@ object! {
     ConfigKey {
         /// Group.
         group: Text<'a> = "group",
-        /// Data id.
+        /// Data ID.
         data_id: Text<'a> = "dataId",
         /// Namespace, written as in the request.
         tenant: Text<'a> = "tenant",
@@ -189,7 +189,7 @@ object! {
 }
 
 object! {
-    /// A config that a client with a fuzzy watch is to add or delete.
+    /// A config that a client with a fuzzy watch must add or delete.
     FuzzyWatchContext {
         /// `dataId+group+namespace`.
         group_key: Text<'a> = "groupKey",

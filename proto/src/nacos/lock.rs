@@ -32,17 +32,17 @@ object! {
         key: Text<'a> = "key",
         /// `NACOS_LOCK`, `REENTRANT` or `NON_REENTRANT`.
         lock_type: Text<'a> = "lockType",
-        /// Lease in ms. If negative, the server's default applies.
+        /// Lease duration, in milliseconds. If negative, the server's default applies.
         expired_time: Option<i64> = "expiredTime",
         /// The owner. If blank, the connection is the owner.
         owner: Option<Text<'a>> = "owner",
-        /// Maximum time that the client waits, in ms. It does not wait if this is 0 or negative.
+        /// Maximum time that the client waits, in milliseconds. It does not wait if this is 0 or negative.
         wait_time: Option<i64> = "waitTime",
     }
 }
 
 responses! {
-    /// Answer to [`LockOperationRequest`]. Clients before 3.3 read only `result`.
+    /// Response to [`LockOperationRequest`]. Clients before 3.3 read only `result`.
     LockOperationResponse {
         /// True if the operation succeeded.
         result: bool = "result",
@@ -58,14 +58,14 @@ object! {
         success: bool = "success",
         /// Number of times that the owner now holds the lock.
         reentrant_count: i32 = "reentrantCount",
-        /// Number of owners that wait before this one; -1 if it does not wait.
+        /// Number of owners ahead of this one in the queue; -1 if it is not waiting.
         wait_position: i32 = "waitPosition" or -1,
         /// Why the operation failed.
         error_message: Option<Text<'a>> = "errorMessage",
         /// True if the owner now waits for the lock.
         waiting: bool = "waiting",
-        /// Fencing token: it rises with every owner of the lock. A storage that remembers it can refuse writes of an
-        /// owner whose lease has ended. Nacos has no such field.
+        /// Fencing token, which increases with every owner of the lock. A storage system that tracks it can reject
+        /// writes from an owner whose lease has expired. Nacos has no such field.
         fencing_token: Option<i64> = "fencingToken",
     }
 }

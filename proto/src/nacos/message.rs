@@ -4,22 +4,22 @@
 //! and writes it by rules that suit all SDKs:
 //!
 //! - *Reading is tolerant.* Unknown fields are skipped. A missing field or `null` leaves the default. If a field occurs
-//!   twice, the last one counts, as in Java. A number may be given as text, and text as a number.
+//!   twice, the last one wins, as in Java. A number may be given as a string, and a string as a number.
 //! - *Writing is strict.* Every field is present, with `{}` and `[]` for empty ones. Only an `Option` without a value
-//!   is left out. `null` is never written.
+//!   is omitted. `null` is never written.
 //!
-//! serde's derive macros cannot do this: they neither let `null` stand for the default of a field, nor accept a field
-//! twice.
+//! serde's derive macros cannot do this: they neither treat `null` as the default of a field, nor accept duplicate
+//! fields.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// Text of a message. It is borrowed from the received body, unless it contains escapes there.
+/// A string in a message. It is borrowed from the received body, unless it contains escapes.
 pub type Text<'a> = Cow<'a, str>;
 
-/// A JSON object whose values are texts, such as instance metadata, labels or headers.
+/// A JSON object with string values, such as instance metadata, labels or headers.
 pub type TextMap<'a> = BTreeMap<Text<'a>, Text<'a>>;
 
 /// A message with a type name, which the envelope contains in `metadata.type`.
@@ -31,15 +31,15 @@ pub trait Message: Serialize {
     fn json_size(&self) -> usize;
 }
 
-/// Functions that all answers have.
+/// Methods common to all responses.
 pub trait Response<'a>: Message + Sized {
-    /// An answer that reports success. Its other fields have their defaults.
+    /// Creates a success response. Its other fields have their defaults.
     fn ok() -> Self;
 
-    /// An answer that reports a failure (`resultCode` 500). Its other fields have their defaults.
+    /// Creates a failure response (`resultCode` 500). Its other fields have their defaults.
     fn failed(error_code: i32, message: impl Into<Text<'a>>) -> Self;
 
-    /// Sets the id of the request that is answered; `None` if the request had no id.
+    /// Sets the ID of the corresponding request; `None` if the request had no ID.
     #[must_use]
     fn answering(self, request_id: Option<Text<'a>>) -> Self;
 }
@@ -153,7 +153,7 @@ macro_rules! requests {
         $crate::nacos::message::object! {
             $(#[$meta])*
             $name ["module": $module] {
-                /// Chosen by the sender and repeated in the answer. A push needs one to be acknowledged.
+                /// Chosen by the sender and echoed in the response. A push needs one to be acknowledged.
                 request_id: Option<$crate::nacos::Text<'a>> = "requestId",
                 /// Headers that some SDKs repeat in the body. Those of the envelope take precedence.
                 headers: $crate::nacos::TextMap<'a> = "headers",
@@ -164,21 +164,22 @@ macro_rules! requests {
     )*};
 }
 
-/// Declares answers as [`object!`] with the fields that all answers have.
+/// Declares responses as [`object!`] with the fields that all responses have.
 macro_rules! responses {
     ($($(#[$meta:meta])* $name:ident { $($fields:tt)* })*) => {$(
         $crate::nacos::message::object! {
             $(#[$meta])*
             $name {
-                /// 200 for success, 500 for failure. If a received answer has none, it is 0 and counts as a failure.
+                /// 200 for success, 500 for failure. If it is missing in a received response, it is 0 and counts as a
+                /// failure.
                 result_code: i32 = "resultCode",
                 /// 0 for success, otherwise the error code.
                 error_code: i32 = "errorCode",
                 /// `result_code == 200`. The Go SDK reads this field.
                 success: bool = "success",
-                /// Description for humans, usually absent.
+                /// Human-readable description, usually absent.
                 message: Option<$crate::nacos::Text<'a>> = "message",
-                /// Id of the request, if it had one.
+                /// ID of the request, if it had one.
                 request_id: Option<$crate::nacos::Text<'a>> = "requestId",
                 $($fields)*
             }

@@ -1,8 +1,9 @@
 //! Messages between Nacos SDKs and this server over gRPC: a protobuf envelope with JSON inside.
 //!
 //! [`Payload`] is the envelope with type name, headers and JSON. [`remote`], [`config`], [`naming`], [`lock`] and
-//! [`ai`] have the JSON messages. Each is a struct that is used in both directions. Its texts are borrowed: from the received
-//! body when it is read, from the caller when it is written. [`message`] has the rules for reading and writing.
+//! [`ai`] have the JSON messages. Each is a struct that is used in both directions. Its strings are borrowed: from the
+//! received body when it is read, from the caller when it is written. [`message`] has the rules for reading and
+//! writing.
 //!
 //! ```
 //! use proto::nacos::{self, Message as _, Payload, Response as _, config};
@@ -52,22 +53,22 @@ pub const SUCCESS: i32 = 200;
 /// `resultCode` of a failure.
 pub const FAILURE: i32 = 500;
 
-/// Error codes in gRPC answers.
+/// Error codes in gRPC responses.
 pub mod code {
-    /// The node is starting. In the answer to a config query it means "config not found".
+    /// The node is starting. In the response to a config query it means "config not found".
     pub const STARTING: i32 = 300;
     /// The same number as [`STARTING`], with another meaning in `ConfigQueryResponse`.
     pub const CONFIG_NOT_FOUND: i32 = 300;
     /// The client already has the current content.
     pub const NOT_MODIFIED: i32 = 304;
-    /// The connection is not registered. The client connects again.
+    /// The connection is not registered. The client reconnects.
     pub const UNREGISTERED: i32 = 301;
     /// The server does not support this type of request.
     pub const NO_HANDLER: i32 = 302;
-    /// A parameter is missing or malformed. In the answer to a config query it means that the config is being
+    /// A parameter is missing or malformed. In the response to a config query it means that the config is being
     /// changed.
     pub const BAD_PARAMETER: i32 = 400;
-    /// The user lacks the permission.
+    /// The user does not have the required permission.
     pub const NO_RIGHT: i32 = 403;
     /// Any other error, including a failed compare-and-set.
     pub const FAILED: i32 = 500;

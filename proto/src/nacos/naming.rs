@@ -94,7 +94,7 @@ requests! { "naming";
         service_name: Text<'a> = "serviceName",
         /// Group, compared exactly.
         group_name: Text<'a> = "groupName",
-        /// Number of the page, from 1.
+        /// Page number, starting at 1.
         page_no: i32 = "pageNo" or 1,
         /// Number of names per page.
         page_size: i32 = "pageSize" or 20,
@@ -126,7 +126,7 @@ requests! { "naming";
         contexts: Vec<ServiceWatchContext<'a>> = "contexts",
         /// Number of batches.
         total_batch: i32 = "totalBatch",
-        /// Number of this batch, from 1.
+        /// Number of this batch, starting at 1.
         current_batch: i32 = "currentBatch",
     }
 
@@ -142,26 +142,26 @@ requests! { "naming";
 }
 
 responses! {
-    /// Answer to [`InstanceRequest`] and [`PersistentInstanceRequest`].
+    /// Response to [`InstanceRequest`] and [`PersistentInstanceRequest`].
     InstanceResponse {
         /// The `type` of the request.
         kind: Text<'a> = "type",
     }
 
-    /// Answer to [`BatchInstanceRequest`].
+    /// Response to [`BatchInstanceRequest`].
     BatchInstanceResponse {
         /// The `type` of the request.
         kind: Text<'a> = "type",
     }
 
-    /// Answer to [`ServiceQueryRequest`]. For an unknown service it reports success and has no instances.
+    /// Response to [`ServiceQueryRequest`]. For an unknown service it reports success and has no instances.
     QueryServiceResponse {
-        /// The service. Failures must contain one too, without instances: the Rust and Go SDKs cannot read an answer
+        /// The service. Failures must contain one too, without instances: the Rust and Go SDKs cannot parse a response
         /// without it.
         service_info: Option<ServiceInfo<'a>> = "serviceInfo",
     }
 
-    /// Answer to [`SubscribeServiceRequest`].
+    /// Response to [`SubscribeServiceRequest`].
     SubscribeServiceResponse {
         /// Current state of the service, with the same rules as in [`QueryServiceResponse`].
         service_info: Option<ServiceInfo<'a>> = "serviceInfo",
@@ -170,7 +170,7 @@ responses! {
     /// Acknowledges [`NotifySubscriberRequest`].
     NotifySubscriberResponse {}
 
-    /// Answer to [`ServiceListRequest`].
+    /// Response to [`ServiceListRequest`].
     ServiceListResponse {
         /// Number of services on all pages.
         count: i32 = "count",
@@ -178,7 +178,7 @@ responses! {
         service_names: Vec<Text<'a>> = "serviceNames",
     }
 
-    /// Answer to [`NamingFuzzyWatchRequest`].
+    /// Response to [`NamingFuzzyWatchRequest`].
     NamingFuzzyWatchResponse {}
 
     /// Acknowledges [`NamingFuzzyWatchSyncRequest`].
@@ -195,27 +195,27 @@ object! {
         instance_id: Text<'a> = "instanceId",
         /// IP address or host name.
         ip: Text<'a> = "ip",
-        /// Port. It must not be negative in answers, since the Go SDK reads an unsigned number.
+        /// Port. It must not be negative in responses, since the Go SDK reads an unsigned number.
         port: i32 = "port",
         /// Weight. An instance with weight 0 gets no requests.
         weight: f64 = "weight" or 1.0,
-        /// Health as the server knows it.
+        /// Health status as known to the server.
         healthy: bool = "healthy" or true,
-        /// False if an operator has taken the instance out of service.
+        /// False if an operator has taken the instance offline.
         enabled: bool = "enabled" or true,
         /// True if the instance exists only as long as its connection.
         ephemeral: bool = "ephemeral" or true,
         /// Name of the cluster within the service.
         cluster_name: Text<'a> = "clusterName" or "DEFAULT".into(),
-        /// In answers `group@@service`.
+        /// Service name; `group@@service` in responses.
         service_name: Text<'a> = "serviceName",
-        /// Metadata chosen by the client. All values are texts.
+        /// Client-defined metadata. All values are strings.
         metadata: TextMap<'a> = "metadata",
-        /// In ms, from the metadata `preserved.heart.beat.interval`. Ignored in requests.
+        /// Heartbeat interval in milliseconds, from the metadata `preserved.heart.beat.interval`. Ignored in requests.
         heart_beat_interval_ms: i64 = "instanceHeartBeatInterval" or 5_000,
-        /// In ms, from the metadata `preserved.heart.beat.timeout`.
+        /// Heartbeat timeout in milliseconds, from the metadata `preserved.heart.beat.timeout`.
         heart_beat_timeout_ms: i64 = "instanceHeartBeatTimeOut" or 15_000,
-        /// In ms, from the metadata `preserved.ip.delete.timeout`.
+        /// Deletion timeout in milliseconds, from the metadata `preserved.ip.delete.timeout`.
         ip_delete_timeout_ms: i64 = "ipDeleteTimeout" or 30_000,
         /// From metadata `preserved.instance.id.generator`.
         instance_id_generator: Text<'a> = "instanceIdGenerator" or "simple".into(),
@@ -223,7 +223,7 @@ object! {
 }
 
 object! {
-    /// A service and its instances, as in answers and pushes.
+    /// A service and its instances, as sent in responses and pushes.
     ServiceInfo {
         /// Name without the group.
         name: Text<'a> = "name",
@@ -231,12 +231,12 @@ object! {
         group_name: Text<'a> = "groupName",
         /// Requested clusters, separated by commas.
         clusters: Text<'a> = "clusters",
-        /// Time in ms for which old clients may use the answer without asking again.
+        /// Time for which old clients may cache the response, in milliseconds.
         cache_ms: i64 = "cacheMillis" or 10_000,
         /// The instances, without disabled ones.
         hosts: Vec<Instance<'a>> = "hosts",
-        /// Version of the list in ms since the epoch. It must rise with every change, also when the client changes to
-        /// another node, and never be 0. Otherwise SDKs ignore the change.
+        /// Version of the list, as Unix time in milliseconds. It must increase with every change, even when the client
+        /// switches to another node, and never be 0. Otherwise SDKs ignore the change.
         last_ref_time: i64 = "lastRefTime",
         /// Not used by current SDKs, but required.
         checksum: Text<'a> = "checksum",
@@ -252,7 +252,7 @@ object! {
 }
 
 object! {
-    /// A service that a client with a fuzzy watch is to add or delete.
+    /// A service that a client with a fuzzy watch must add or delete.
     ServiceWatchContext {
         /// `namespace@@group@@service`.
         service_key: Text<'a> = "serviceKey",

@@ -1,6 +1,6 @@
 //! The envelope of Nacos messages. Reading one copies nothing; writing one takes a single allocation.
 //!
-//! The code is written by hand because every call uses it. The generated [`wire`](super::wire) types copy each text,
+//! The code is written by hand because every call uses it. The generated [`wire`](super::wire) types copy each string,
 //! build a map of the headers, and can only be written after the JSON is complete. Tests and a fuzz target check that
 //! both give the same results.
 
@@ -19,13 +19,13 @@ pub const HEADERS_MAX: usize = 256;
 /// A received message: its type, headers and JSON. It keeps the received bytes and refers to them.
 #[derive(Debug, Clone)]
 pub struct Payload {
-    /// The whole protobuf message. The ranges below refer to it.
+    /// The entire protobuf message. The ranges below refer to it.
     bytes: Bytes,
     /// Checked to be UTF-8.
     type_name: Range<usize>,
     /// Checked to be UTF-8.
     client_ip: Range<usize>,
-    /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one counts.
+    /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one wins.
     headers: Vec<(Range<usize>, Range<usize>)>,
     /// The JSON, not checked yet.
     json: Range<usize>,
@@ -130,7 +130,7 @@ impl Payload {
         self.str(&self.client_ip)
     }
 
-    /// Value of a header, whose name is compared without regard to case. If there are several, the last one counts.
+    /// Value of a header, matched case-insensitively. If there are several, the last one wins.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut backwards = self.headers.iter().rev();
@@ -151,7 +151,7 @@ impl Payload {
         self.bytes.get(self.json.clone()).unwrap_or_default()
     }
 
-    /// Size of the whole message.
+    /// Size of the entire message, in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         self.bytes.len()
@@ -166,7 +166,7 @@ impl Payload {
         }
     }
 
-    /// Parses the body as `M`. Texts are borrowed from this payload. The type name is not compared.
+    /// Parses the body as `M`. Strings are borrowed from this payload. The type name is not compared.
     ///
     /// # Errors
     /// The body is not a JSON object, or a field cannot be converted to its type.
@@ -174,7 +174,7 @@ impl Payload {
         read(self.json())
     }
 
-    /// Returns a text of the message. It was checked when it was received. Skipping the second check would need
+    /// Returns a string of the message. It was validated when it was received. Skipping the second check would need
     /// `unsafe` and save only nanoseconds.
     fn str(&self, range: &Range<usize>) -> &str {
         let bytes = self.bytes.get(range.clone()).unwrap_or_default();
@@ -182,7 +182,7 @@ impl Payload {
     }
 }
 
-/// Calls `on` with the number and position of each field that has a length, and skips all others.
+/// Calls `on` with the number and position of each length-delimited field, and skips all others.
 fn each_field(
     bytes: &[u8],
     range: Range<usize>,
@@ -227,7 +227,7 @@ pub fn read<'a, M: serde::Deserialize<'a>>(json: &'a [u8]) -> Result<M, ReadErro
     Ok(serde_json::from_slice(json)?)
 }
 
-/// Encodes an answer or a push as a complete gRPC frame: prefix, envelope, JSON.
+/// Encodes a response or a push as a complete gRPC frame: prefix, envelope, JSON.
 ///
 /// A push to many clients is encoded once, and the [`Bytes`] are cloned.
 #[must_use]
@@ -235,7 +235,7 @@ pub fn frame<M: Message>(message: &M) -> Bytes {
     encode(message, &[], "", true, None)
 }
 
-/// Like [`frame`], with another type name. This answers requests for which only the name of the answer is known.
+/// Like [`frame`], with another type name. Used for requests for which only the name of the response type is known.
 #[must_use]
 pub fn frame_as<M: Message>(type_name: &str, message: &M) -> Bytes {
     encode_as(type_name, message, &[], "", true, None)
@@ -279,7 +279,8 @@ pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> 
 struct Ready<'x> {
     name: &'x str,
     json_bytes: usize,
-    /// `None` if the JSON is sent separately. Then only its length is counted, and it belongs before the last byte.
+    /// `None` if the JSON is sent separately. Then only its length is counted, and it must be inserted before the last
+    /// byte.
     json: Option<&'x [u8]>,
 }
 
@@ -312,8 +313,8 @@ fn encode<M: Message>(
 }
 
 /// Encodes a message. The lengths before the JSON are known only after it is written. So the JSON is written first,
-/// after a gap that is large enough for everything before it. Then the gap is filled from its end, and its unused
-/// beginning is cut off.
+/// after a gap that is large enough for everything before it. Then the gap is filled backwards, and its unused start is
+/// trimmed.
 fn encode_as<M: Message>(
     type_name: &str,
     message: &M,

@@ -7,13 +7,12 @@ use super::{BTreeMap, Text, TextMap};
 pub type AbilityTable<'a> = BTreeMap<Text<'a>, bool>;
 
 requests! { "internal";
-    /// First request of a client. It checks that this is a Nacos server, and asks for the id of the connection.
-    /// Unary.
+    /// First request of a client. It checks that this is a Nacos server, and requests the connection ID. Unary.
     ServerCheckRequest {}
 
-    /// First message on the stream: registers the connection. There is no direct answer.
+    /// First message on the stream: registers the connection. There is no direct response.
     ConnectionSetupRequest {
-        /// `Nacos-Java-Client:v2.5.1` and the like.
+        /// Client name and version, such as `Nacos-Java-Client:v2.5.1`.
         client_version: Text<'a> = "clientVersion",
         /// Namespace of the client, only used for listings.
         tenant: Text<'a> = "tenant",
@@ -30,24 +29,23 @@ requests! { "internal";
         ability_table: AbilityTable<'a> = "abilityTable",
     }
 
-    /// Asks whether the connection is still registered. Clients send it after five seconds without traffic. Unary.
+    /// Checks whether the connection is still registered. Clients send it after five seconds without traffic. Unary.
     HealthCheckRequest {}
 
-    /// Server to client, after twenty seconds without traffic: the client must answer, or the connection is closed.
+    /// Server to client, after twenty seconds without traffic: the client must respond, or the connection is closed.
     ClientDetectionRequest {}
 
     /// Server to client: connect to another server.
     ConnectResetRequest {
         /// Recommended server. Clients use it only if it is in their list.
         server_ip: Option<Text<'a>> = "serverIp",
-        /// Main (HTTP) port of that server, as text.
+        /// Main (HTTP) port of that server, as a string.
         server_port: Option<Text<'a>> = "serverPort",
-        /// Id of the connection that is meant. Clients since 3.x ignore the request if their connection has another
-        /// id.
+        /// ID of the target connection. Clients since 3.x ignore the request if their connection has another ID.
         connection_id: Option<Text<'a>> = "connectionId",
     }
 
-    /// Acknowledges a push in a request of its own. Current servers use the answer to the push instead, so this is
+    /// Acknowledges a push in a separate request. Current servers use the response to the push instead, so this is
     /// accepted and ignored.
     PushAckRequest {
         /// True if the client handled the push.
@@ -56,28 +54,28 @@ requests! { "internal";
 }
 
 responses! {
-    /// Answer to [`ServerCheckRequest`].
+    /// Response to [`ServerCheckRequest`].
     ServerCheckResponse {
-        /// Id of this connection. Must always be present.
+        /// ID of this connection. Must always be present.
         connection_id: Text<'a> = "connectionId",
         /// If true, a client since 2.3 sends its abilities and waits for those of the server.
         support_ability_negotiation: bool = "supportAbilityNegotiation",
     }
 
-    /// Some SDKs answer the setup push with this message. The server does not wait for it.
+    /// Some SDKs respond to the setup push with this message. The server does not wait for it.
     SetupAckResponse {}
 
-    /// Answer to [`HealthCheckRequest`]. A client whose connection is not registered gets an [`ErrorResponse`] with
+    /// Response to [`HealthCheckRequest`]. A client whose connection is not registered gets an [`ErrorResponse`] with
     /// code 301.
     HealthCheckResponse {}
 
-    /// Answer to [`ClientDetectionRequest`].
+    /// Response to [`ClientDetectionRequest`].
     ClientDetectionResponse {}
 
-    /// Answer to [`ConnectResetRequest`].
+    /// Response to [`ConnectResetRequest`].
     ConnectResetResponse {}
 
-    /// Every SDK accepts this message in place of any answer.
+    /// Every SDK accepts this message in place of any response.
     ErrorResponse {}
 }
 
@@ -95,16 +93,16 @@ impl<'a> ErrorResponse<'a> {
 }
 
 object! {
-    /// The fields of an answer to a push that the server needs, whatever the type of the answer. The Go and Python
-    /// SDKs answer with types that belong to other pushes, so only `request_id` tells which push is answered.
+    /// The fields that the server needs from a response to a push, regardless of its type. The Go and Python SDKs
+    /// respond with types that belong to other pushes, so only `request_id` identifies the push.
     Ack {
-        /// Id of the push. An answer without one is ignored.
+        /// ID of the push. A response without one is ignored.
         request_id: Option<Text<'a>> = "requestId",
         /// 200 means success. `success` is ignored, since the Go SDK sends false together with 200.
         result_code: i32 = "resultCode",
-        /// Only for the log.
+        /// Only used for logging.
         error_code: i32 = "errorCode",
-        /// Only for the log.
+        /// Only used for logging.
         message: Option<Text<'a>> = "message",
     }
 }

@@ -1,4 +1,4 @@
-//! Types of values in JSON messages. Each accepts several notations when it is read, and has one when it is written.
+//! Value types in JSON messages. Each is read from several representations, and written in one.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ use serde_json::value::RawValue;
 use super::Text;
 
 /// Maximum number of elements in a list. The longest lists in use are the keys of one listen request: 3,000 from the
-/// Java SDK, all keys of the process from others. Longer lists are refused, so that 10 MB of `{},{},` cannot turn
-/// into gigabytes of structs.
+/// Java SDK, all keys of the process from others. Longer lists are rejected, so that 10 MB of `{},{},` cannot turn into
+/// gigabytes of structs.
 pub const LIST_ITEMS_MAX: usize = 100_000;
 
 /// Maximum number of entries in a map (metadata, labels, headers in a body), for the same reason.
@@ -28,7 +28,7 @@ pub(super) trait Field<'de> {
 
 /// A value that can be written to JSON.
 pub(super) trait Written {
-    /// True if the field is to be left out, where it would otherwise be `null`.
+    /// True if the field must be omitted, because it would otherwise be `null`.
     fn is_left_out(&self) -> bool {
         false
     }
@@ -70,7 +70,7 @@ impl<'de> de::Deserialize<'de> for FieldName<'de> {
     }
 }
 
-/// Reads text, and also accepts numbers and booleans.
+/// Reads a string, and also accepts numbers and booleans.
 struct TextReader<'x, 'a>(&'x mut Text<'a>);
 
 impl<'de: 'a, 'a> Visitor<'de> for TextReader<'_, 'a> {
@@ -153,7 +153,7 @@ impl<T: Written> Written for Option<T> {
     }
 }
 
-/// JSON that is passed on as it is; `None` for none.
+/// Raw JSON that is passed through unchanged; `None` if absent.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(transparent)]
 pub struct Json<'a>(pub Option<Cow<'a, RawValue>>);
@@ -184,7 +184,7 @@ impl Written for Json<'_> {
     }
 }
 
-/// Reads a whole number, and also accepts text and numbers with a decimal point.
+/// Reads an integer, and also accepts strings and numbers with a decimal point.
 struct IntReader<'x, T>(&'x mut T);
 
 impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
@@ -204,7 +204,7 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
         self.visit_i64(signed)
     }
     fn visit_f64<E: de::Error>(self, value: f64) -> Result<(), E> {
-        // From 2^53 on, a float no longer represents every whole number exactly.
+        // From 2^53 upward, a float no longer represents every integer exactly.
         if value.abs() > 9_007_199_254_740_992.0 || value.is_nan() {
             return Err(E::invalid_value(de::Unexpected::Float(value), &"in range"));
         }
@@ -228,7 +228,7 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
     }
 }
 
-/// Reads a number, and also accepts text. The result is never infinite or NaN, since JSON cannot represent these.
+/// Reads a number, and also accepts strings. The result is never infinite or NaN, since JSON cannot represent these.
 struct FloatReader<'x>(&'x mut f64);
 
 impl Visitor<'_> for FloatReader<'_> {
@@ -268,7 +268,7 @@ impl Visitor<'_> for FloatReader<'_> {
     }
 }
 
-/// Reads a boolean, and also accepts text, 0 and 1.
+/// Reads a boolean, and also accepts strings, 0 and 1.
 struct FlagReader<'x>(&'x mut bool);
 
 impl Visitor<'_> for FlagReader<'_> {
@@ -413,7 +413,7 @@ impl<T: Written> Written for BTreeMap<Text<'_>, T> {
     }
 }
 
-/// Reads an element of a list or a map, beginning with the default value.
+/// Reads an element of a list or a map, starting from the default value.
 struct New<T>(PhantomData<T>);
 
 impl<'de, T: Field<'de> + Default> DeserializeSeed<'de> for New<T> {

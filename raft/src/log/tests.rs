@@ -10,7 +10,7 @@ use crate::recovered::Recovered;
 use crate::types::{EntryId, Index, LogBase, Term};
 use crate::writes::Writes;
 
-/// The expected log in its simplest form.
+/// A minimal reference model of the log.
 struct Model {
     base: LogBase,
     entries: Vec<Entry>,

@@ -1,7 +1,8 @@
-//! A cluster in memory for tests that tell a story: nodes, a network that delivers when told, disks
-//! that finish when told. Everything that happens can be written down.
+//! An in-memory cluster for scripted tests. The test controls when the network delivers messages and when disk writes
+//! complete. Every event can be recorded in a transcript.
 //!
-//! It injects nothing by itself; the simulator does that. Delivery is in the order of sending.
+//! Unlike the simulator, this cluster injects no faults on its own. Messages are delivered in the order in which they
+//! were sent.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,7 +13,7 @@ use raft::{
     ReadId, Recovered, SnapshotMeta, SnapshotWork, Term,
 };
 
-/// What a node's disk holds.
+/// Contents of a node's disk.
 #[derive(Clone, Default)]
 pub(crate) struct Disk {
     pub(crate) hard_state: HardState,
@@ -22,7 +23,7 @@ pub(crate) struct Disk {
     pub(crate) suspicion: Option<Boot>,
     pub(crate) snapshot: Option<(SnapshotMeta, Vec<u8>)>,
     partial: Vec<u8>,
-    /// What the state machine holds: index and payload of every command.
+    /// Contents of the state machine: the index and payload of every command.
     pub(crate) state: Vec<(Index, Bytes)>,
     pub(crate) applied: Index,
 }
@@ -131,27 +132,27 @@ pub(crate) struct Node {
     pub(crate) raft: Raft,
     pub(crate) identity: Identity,
     pub(crate) disk: Disk,
-    /// Writes that wait, when the disk was told to.
+    /// Writes that are queued while the disk is paused.
     pub(crate) queue: VecDeque<Persist>,
     pub(crate) is_disk_held: bool,
-    /// What is to be told of snapshots that were begun to be made or installed, while that takes long.
+    /// Completions of snapshot creations and installations that are held back to simulate slow snapshots.
     held_snapshots: Option<Vec<Input>>,
     pub(crate) is_up: bool,
     seed: u64,
 }
 
-/// Nodes, what is under way between them, and a log of it all.
+/// The nodes, the messages in flight, and a transcript of all events.
 pub(crate) struct Cluster {
     pub(crate) nodes: BTreeMap<NodeId, Node>,
     pub(crate) network: VecDeque<(NodeId, NodeId, Message)>,
-    /// Directed links that lose everything.
+    /// Directed links that drop all messages.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
     pub(crate) config: Config,
     pub(crate) trace: Vec<String>,
     next_id: u64,
 }
 
-/// Small limits, so that stories stay short.
+/// Small limits, so that tests stay short.
 pub(crate) fn small_config() -> Config {
     Config {
         heartbeat_ticks: 2,
@@ -188,7 +189,7 @@ pub(crate) fn voters(ids: &[u64]) -> Configuration {
 }
 
 impl Cluster {
-    /// `ids` are voters of a cluster that has no entries yet.
+    /// Creates a cluster with the voters `ids` and an empty log.
     pub(crate) fn new(ids: &[u64], config: Config) -> Cluster {
         let mut cluster = Cluster {
             nodes: BTreeMap::new(),
@@ -270,7 +271,7 @@ impl Cluster {
         self.take(id);
     }
 
-    /// Carries out what a node asks for, until it asks for nothing.
+    /// Executes the effects of a node until there are none left.
     fn take(&mut self, id: NodeId) {
         while self.nodes[&id].is_up && self.nodes[&id].raft.has_effects() {
             let effects = self.nodes.get_mut(&id).unwrap().raft.take_effects();
@@ -307,7 +308,7 @@ impl Cluster {
         }
     }
 
-    /// Finishes the writes that wait.
+    /// Completes the queued writes.
     fn sync(&mut self, id: NodeId) {
         while let Some(persist) = self.nodes.get_mut(&id).unwrap().queue.pop_front() {
             let node = self.nodes.get_mut(&id).unwrap();
@@ -327,8 +328,8 @@ impl Cluster {
         }
     }
 
-    /// Snapshots take long: they are begun at once and done when this is taken back. Gives how many were
-    /// begun meanwhile.
+    /// Simulates slow snapshots: while `is_held` is set, they start but do not complete. Returns how many were started
+    /// while held.
     pub(crate) fn hold_snapshots(&mut self, id: u64, is_held: bool) -> usize {
         let node = self.nodes.get_mut(&NodeId(id)).unwrap();
         let made = node.held_snapshots.take().unwrap_or_default();
@@ -362,13 +363,13 @@ impl Cluster {
         }
     }
 
-    /// Delivers everything that is under way and what follows from it.
+    /// Delivers messages until none is in flight.
     pub(crate) fn settle(&mut self) {
         self.deliver(100_000);
         assert!(self.network.is_empty(), "the cluster never comes to rest");
     }
 
-    /// Delivers so many messages.
+    /// Delivers `count` messages.
     pub(crate) fn deliver(&mut self, count: usize) {
         for _ in 0..count {
             let Some((from, to, message)) = self.network.pop_front() else {
@@ -391,7 +392,7 @@ impl Cluster {
         }
     }
 
-    /// Time passes for all, with delivery after each tick.
+    /// Ticks all nodes, and delivers messages after each tick.
     pub(crate) fn pass(&mut self, ticks: u32) {
         for _ in 0..ticks {
             let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
@@ -402,7 +403,7 @@ impl Cluster {
         }
     }
 
-    /// Lets one node campaign, and whoever hears it answer.
+    /// Makes one node campaign, and lets all reachable nodes respond.
     pub(crate) fn elect(&mut self, id: u64) {
         for _ in 0..20 {
             let ids: Vec<NodeId> = self
@@ -412,7 +413,7 @@ impl Cluster {
                 .filter(|other| *other != NodeId(id))
                 .collect();
             for other in ids {
-                // The others' patience must end too, yet none of them may campaign first.
+                // The other nodes' leader leases must expire too, but none of them may campaign first.
                 let node = self.nodes.get_mut(&other).unwrap();
                 if node.is_up && node.raft.status().leader.is_some() {
                     for _ in 0..self.config.election_ticks {

@@ -1,4 +1,4 @@
-//! The rules of raft, tested with a few nodes in memory. `sim` tests them in random runs.
+//! Tests the rules of Raft with a few in-memory nodes. `sim` tests them in randomized runs.
 
 mod cluster;
 mod paper;

@@ -1,8 +1,8 @@
-//! Claims of the raft paper ("In search of an understandable consensus algorithm"), of Ongaro's thesis,
-//! and of the hazards named in the design (R1...): one test each.
+//! One test for each claim of the Raft paper ("In search of an understandable consensus algorithm") and of Ongaro's
+//! thesis, and for each hazard listed in the design (R1...).
 //!
-//! Method: one real node with its disk in memory; the test plays its peers by hand and looks at
-//! everything the node says. Where a claim is about several nodes, a whole cluster runs.
+//! Most tests run one real node with an in-memory disk, act as its peers, and inspect every message that it sends.
+//! Claims about several nodes are tested on a full cluster.
 
 mod elections;
 mod hazards;
@@ -18,7 +18,7 @@ use raft::{
     NodeId, Persist, RoleKind, Sender, Space, Status, Term, VoteReply, VoteRequest,
 };
 
-/// A node whose peers are the test.
+/// A single node whose peers are simulated by the test.
 struct Lone {
     cluster: Cluster,
 }
@@ -26,14 +26,14 @@ struct Lone {
 const ME: u64 = 1;
 
 impl Lone {
-    /// A voter beside 2 and 3.
+    /// Creates a voter whose peers are nodes 2 and 3.
     fn new() -> Lone {
         let mut cluster = Cluster::new(&[1, 2, 3], small_config());
         cluster.nodes.retain(|id, _| *id == NodeId(ME));
         Lone { cluster }
     }
 
-    /// The same, as the leader of term 1 with its no-op committed.
+    /// Like `new`, but the node is the leader of term 1 and has committed its no-op.
     fn leading() -> Lone {
         let mut lone = Lone::new();
         lone.win();
@@ -51,7 +51,7 @@ impl Lone {
         lone
     }
 
-    /// Wins the next election, with the vote of 2.
+    /// Wins the next election with the vote of node 2.
     fn win(&mut self) {
         let mut patience = 100;
         while self.status().role != RoleKind::PreCandidate {
@@ -102,7 +102,7 @@ impl Lone {
         );
     }
 
-    /// What left the node since the last call.
+    /// Messages that the node has sent since the last call.
     fn said(&mut self) -> Vec<(u64, Body)> {
         self.cluster
             .network
@@ -111,7 +111,7 @@ impl Lone {
             .collect()
     }
 
-    /// What happened since the last call, in words.
+    /// Transcript lines since the last call.
     fn happened(&mut self) -> Vec<String> {
         std::mem::take(&mut self.cluster.trace)
     }
@@ -124,7 +124,7 @@ impl Lone {
         self.cluster.hold_disk(ME, false);
     }
 
-    /// Writes that were handed over and are not durable.
+    /// Writes that were submitted but are not durable yet.
     fn queue(&self) -> Vec<&Persist> {
         self.cluster.node(ME).queue.iter().collect()
     }
@@ -147,7 +147,7 @@ fn id(term: u64, index: u64) -> EntryId {
     }
 }
 
-/// Chained no-op entries of these terms, starting at index 1.
+/// Checksum-chained no-op entries with these terms, starting at index 1.
 fn entries(terms: &[u64]) -> Vec<Entry> {
     let mut previous = Checksum(0);
     let mut made = Vec::new();
@@ -164,7 +164,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
     made
 }
 
-/// An append of the last entries of a log with these terms, after its first `skip`.
+/// An append request for a log with these terms, without its first `skip` entries.
 fn append(terms: &[u64], skip: usize, commit: u64) -> Body {
     let all = entries(terms);
     let previous = if skip == 0 {

@@ -1,4 +1,4 @@
-//! Properties over random values; the seed is printed on failure.
+//! Property tests with random values. The seed is printed on failure.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ impl Dice {
         self.below(2) == 0
     }
 
-    /// Mostly small, sometimes at the edges.
+    /// Returns a value that is usually small and sometimes a boundary value.
     fn odd(&mut self) -> u64 {
         match self.below(12) {
             0 => u64::MAX,
@@ -64,7 +64,7 @@ fn random_configuration(dice: &mut Dice) -> Configuration {
     configuration
 }
 
-/// Counted the way the thesis says it, set by set.
+/// Reference implementation that counts each voter set as the thesis describes.
 fn naive_majority(voters: &BTreeSet<NodeId>, yes: &BTreeSet<NodeId>) -> bool {
     2 * voters.intersection(yes).count() > voters.len()
 }
@@ -124,7 +124,7 @@ fn configurations_survive_their_encoding() {
     assert_eq!(Configuration::decode(&empty.encode()), Ok(empty));
 }
 
-/// What decodes at all is exactly what would be encoded: nothing is read leniently.
+/// Decoding is strict: any input that decodes is the canonical encoding of the result.
 #[test]
 fn damaged_configurations_are_refused_or_canonical() {
     for seed in 0..5_000 {
@@ -146,8 +146,7 @@ fn damaged_configurations_are_refused_or_canonical() {
     }
 }
 
-/// R38, R40: whatever a peer says, in whatever role the receiver is, nothing panics, and the node goes
-/// on working.
+/// R38, R40: no peer message causes a panic in any role, and the node keeps working.
 #[test]
 fn odd_messages_never_panic() {
     for seed in 0..300 {
@@ -190,7 +189,7 @@ fn random_message(dice: &mut Dice) -> Message {
     let suspicion = (dice.below(6) == 0).then(|| Boot(dice.below(3)));
     let space = [Space::Ample, Space::Ample, Space::Low, Space::Critical][dice.below(4) as usize];
     let boot = Boot(1 + dice.below(10) / 9);
-    // One absurd term that is believed ends the conversation, so they are rare.
+    // Once the node adopts a very high term, it ignores the remaining messages, so such terms are rare.
     let term = Term(if dice.below(60) == 0 {
         dice.odd()
     } else {
@@ -334,7 +333,7 @@ fn random_chunk(dice: &mut Dice, last: EntryId) -> SnapshotChunk {
     if dice.below(4) == 0 {
         checksum ^= 1;
     }
-    // Never complete: the pieces of a liar would have to add up to the checksum of the whole file.
+    // Never complete, because the forged chunks would have to match the checksum of the entire file.
     let meta = SnapshotMeta {
         last,
         checksum: Checksum(1),

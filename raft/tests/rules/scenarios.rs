@@ -1,8 +1,8 @@
-//! Golden transcripts: what a cluster says and does, word for word.
+//! Golden transcripts of all messages and actions of a cluster.
 //!
-//! `scenarios/*.txt` hold commands (lines that start with `> `), remarks (`#`) and, below each command,
-//! everything that was seen. `REWRITE=1 cargo test -p raft --test rules scenarios` writes the files anew; the
-//! reviewer reads the difference.
+//! `scenarios/*.txt` contain commands (lines that start with `> `), comments (`#`) and, below each command, its
+//! observed output. `REWRITE=1 cargo test -p raft --test rules scenarios` regenerates the files; review the diff
+//! afterwards.
 
 use std::path::{Path, PathBuf};
 
@@ -48,7 +48,7 @@ fn first_difference(written: &str, seen: &str) -> String {
     })
 }
 
-/// Runs the commands of a transcript and writes it anew.
+/// Runs the commands of a transcript and returns the regenerated transcript.
 fn play(text: &str) -> String {
     let mut cluster = None;
     let mut seen = String::new();
@@ -159,8 +159,7 @@ fn change(cluster: &mut Cluster, leader: u64, change: Change) {
     cluster.step(leader, Input::Change { id, change });
 }
 
-/// `lose` loses everything under way; `lose TO` what is under way to one node; `lose TO N` only the
-/// first N of these.
+/// `lose` drops all messages in flight; `lose TO` drops those to one node; `lose TO N` drops only the first N of those.
 fn lose(cluster: &mut Cluster, words: &[&str]) {
     let to = words.get(1).map(|word| NodeId(word.parse().unwrap()));
     let mut left = words.get(2).map_or(usize::MAX, |word| word.parse().unwrap());
@@ -182,7 +181,7 @@ fn lose(cluster: &mut Cluster, words: &[&str]) {
     cluster.network = kept;
 }
 
-/// `restart N`, `restart N suspect`, `restart N suspect COUNT` (and lacks the last COUNT entries).
+/// `restart N`, `restart N suspect`, or `restart N suspect COUNT` (which also removes the last COUNT entries).
 fn restart(cluster: &mut Cluster, id: u64, how: &[&str]) {
     let lost: usize = how.get(1).map_or(0, |word| word.parse().unwrap());
     let is_suspect = how.first() == Some(&"suspect");

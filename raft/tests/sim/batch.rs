@@ -1,4 +1,4 @@
-//! Many seeds on all cores: counts, the first failure, and how to see it again.
+//! Runs many seeds on all cores, and reports counters, the first failure and how to reproduce it.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -10,20 +10,20 @@ use super::counters::Counters;
 use super::invariants::{Checked, Violation};
 use super::world::{Wish, World};
 
-/// What to run.
+/// Parameters of a batch of runs.
 pub(crate) struct Batch {
     pub(crate) first: u64,
     pub(crate) seeds: u64,
     pub(crate) steps: u64,
 }
 
-/// One seed's run.
+/// Result of the run of one seed.
 pub(crate) struct Outcome {
     pub(crate) counters: Counters,
     pub(crate) result: Checked,
 }
 
-/// A number from the environment.
+/// Reads a number from an environment variable.
 pub(crate) fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(
@@ -53,7 +53,7 @@ pub(crate) fn run_seed(seed: u64, steps: u64, wish: Wish) -> Outcome {
 }
 
 impl World {
-    /// Faults for so many steps, then none.
+    /// Injects faults for `steps` steps, then runs the healing phase.
     fn run(&mut self, steps: u64) -> Checked {
         while self.counters.steps < steps {
             self.advance()?;
@@ -74,7 +74,7 @@ thread_local! {
     static QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Panics of this thread are findings of a bug that was put there, not something to read.
+/// Suppresses the panic output of this thread, for runs in which an injected bug is expected to panic.
 fn be_quiet(quiet: bool) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -125,7 +125,7 @@ fn run(batch: &Batch, wish: Wish) -> Summary {
     summary.into_inner().expect("all threads have ended")
 }
 
-/// Runs a batch that must pass, and prints its figures.
+/// Runs a batch that must pass, and prints its statistics.
 pub(crate) fn demand(name: &str, batch: &Batch) {
     let start = Instant::now();
     let summary = run(batch, Wish::default());
@@ -164,9 +164,9 @@ pub(crate) fn demand(name: &str, batch: &Batch) {
     );
 }
 
-/// Runs a batch with a bug: it must fail.
+/// Runs a batch with an injected bug, and asserts that it fails.
 pub(crate) fn demand_found(name: &str, wish: Wish, seeds: u64, steps: u64) {
-    // Panics of the core are findings here, not something to read.
+    // Panics of the core are expected here, so suppress their output.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let summary = run(

@@ -1,37 +1,37 @@
-//! Bugs of the parts around the core, put there on purpose. The core's own are `raft::Bug`, behind the
-//! feature `seeded-bugs`. A simulator is trusted only while it finds each of them.
+//! Bugs that are deliberately injected into the components around the core. Bugs of the core itself are in `raft::Bug`,
+//! behind the feature `seeded-bugs`. The simulator can only be trusted if it detects each of them.
 
-/// One wrong line in the simulated storage, state machine or runtime.
+/// A one-line bug in the simulated storage, state machine or runtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SimBug {
-    /// R1, R2: what waits for a write leaves when the write is handed over.
+    /// R1, R2: messages that must wait for a write are sent as soon as the write is submitted.
     SendsBeforeSync,
     /// R15: the log is reset to a snapshot whose file is not on the disk yet.
     ResetBeforeSnapshot,
-    /// R16: the applied index is written apart from the effects of the entries it names.
+    /// R16: the applied index is not written atomically with the effects of the applied entries.
     AppliedIndexApart,
     /// R17: a repeated operation is applied again.
     NoDedup,
-    /// R30: a wiped node comes back as the member it was.
+    /// R30: a wiped node keeps its previous incarnation.
     WipeKeepsIncarnation,
     /// R43: a suspicion ends when the log reaches the mark again.
     SuspicionEndsAtMark,
     /// R44: the mark is not lowered before a truncation below it.
     MarkNotLowered,
-    /// R48: the highest counter stands for all below it.
+    /// R48: deduplication treats all counters below the highest one as already applied.
     DedupByHighest,
-    /// R48: counters start anew in the old session after a restart.
+    /// R48: after a restart, counters are reset but the old session is reused.
     SessionReused,
-    /// R50: a founder with an empty disk forms a cluster beside the living one.
+    /// R50: a bootstrap node with an empty disk creates a second cluster next to the running one.
     FoundsTwice,
     /// R51: a suspicion lasts for one boot only.
     SuspicionForgotten,
-    /// R52: what the page cache shows after a failed sync is taken for durable.
+    /// R52: data in the page cache is treated as durable after a failed sync.
     CacheTrusted,
 }
 
 impl SimBug {
-    /// All of them.
+    /// All variants.
     pub(crate) const ALL: [SimBug; 12] = [
         SimBug::SendsBeforeSync,
         SimBug::ResetBeforeSnapshot,

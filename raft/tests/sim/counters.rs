@@ -1,9 +1,8 @@
-//! What happened in a run. A batch in which one of these never happened has tested nothing there, and
-//! is void.
+//! Event counters of a run. A batch in which one of these events never occurred has a coverage gap, and fails.
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {
-        /// Counts of one run or, summed, of a batch.
+        /// Counters of one run, or their sums for a batch.
         #[derive(Clone, Debug, Default)]
         pub(crate) struct Counters {
             $($(#[$doc])* pub(crate) $name: u64,)+
@@ -24,41 +23,41 @@ macro_rules! counters {
 }
 
 counters! {
-    /// Delivered messages, disk completions, client operations and faults; the currency of a run.
+    /// Delivered messages, disk completions, client operations and faults. The length of a run is measured in steps.
     steps,
     /// Nodes that became leader.
     elections,
-    /// Writes that removed the end of a log.
+    /// Writes that truncated a log.
     truncations,
-    /// Logs cut at the front.
+    /// Log compactions.
     compactions,
-    /// Snapshots made by a node of its own state.
+    /// Snapshots that a node created from its own state.
     snapshots_made,
-    /// Pieces written by a receiver.
+    /// Snapshot chunks written by a receiver.
     snapshot_chunks,
     /// Snapshots loaded into a state machine.
     snapshots_installed,
-    /// Of these, those that took longer than 30 election timeouts.
+    /// Snapshot installations that took longer than 30 election timeouts.
     long_installs,
-    /// Committed entries that a leader lacked, as a follower told in the end.
+    /// Cases in which a follower eventually reported that a leader was missing committed entries.
     conflicts_told,
     /// Reads of older entries from a disk for a slow member.
     loads,
-    /// Changes of membership taken up by a leader.
+    /// Membership changes accepted by a leader.
     changes_accepted,
     /// Configuration entries that were applied for the first time.
     changes_committed,
-    /// Nodes that found their disk damaged.
+    /// Nodes that detected corruption on their disk.
     suspicions_raised,
-    /// Suspicions lifted by a leader.
+    /// Suspicions cleared by a leader.
     suspicions_cleared,
     /// Processes killed.
     kills,
     /// Power cuts of one node.
     power_cuts,
-    /// Power cuts of all nodes at once (R37).
+    /// Simultaneous power cuts of all nodes (R37).
     blackouts,
-    /// Crashes that hit a write which was not synced yet.
+    /// Crashes during a write that was not synced yet.
     crashes_in_flight,
     /// Crashes between the sync of the log and the sync of the mark.
     crashes_between_log_and_mark,
@@ -68,44 +67,44 @@ counters! {
     failed_syncs_cached,
     /// Disks that lost part of their log.
     rots,
-    /// Logs that came back shorter than they had been acknowledged, without a trace on the disk.
+    /// Logs that lost acknowledged entries without leaving evidence on the disk.
     logs_shortened,
-    /// Of these, noticed by the node when its leader named what it had acknowledged.
+    /// Shortened logs that the node detected when the leader sent its last acknowledged entry.
     losses_noticed,
-    /// Folders that were replaced by an older copy.
+    /// Data directories that were replaced by an older copy.
     folders_put_back,
-    /// Disks that lost everything.
+    /// Disks that were wiped.
     wipes,
     /// Wiped nodes added again under a new incarnation.
     rejoins,
-    /// Cuts between nodes, one-way cuts included.
+    /// Network partitions, including one-way partitions.
     partitions,
-    /// One-way cuts.
+    /// One-way partitions.
     partitions_one_way,
     /// Pauses of a process.
     pauses,
-    /// Spells of low disk space.
+    /// Periods of low disk space.
     low_space,
-    /// Messages thrown away.
+    /// Dropped messages.
     dropped,
     /// Messages delivered twice.
     duplicated,
-    /// Leaderships handed over: the order to start an election was sent.
+    /// Leadership transfers for which `TimeoutNow` was sent.
     transfers,
-    /// Writes answered to a client.
+    /// Writes acknowledged to a client.
     writes_acked,
-    /// Writes sent again under the same operation id.
+    /// Writes retried with the same operation ID.
     retries,
     /// Entries whose operation had been applied before.
     duplicates_suppressed,
-    /// Writes refused for certain.
+    /// Writes that were definitely rejected.
     refusals,
-    /// Writes with an unknown outcome: their node died.
+    /// Writes whose outcome is unknown because their node crashed.
     unknowns,
     /// Reads served.
     reads_served,
-    /// Of these, on a node that did not lead.
+    /// Reads served by a node other than the leader.
     reads_served_by_followers,
-    /// Reads refused.
+    /// Rejected reads.
     reads_refused,
 }

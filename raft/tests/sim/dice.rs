@@ -1,10 +1,10 @@
-//! The only source of chance: one value-stable generator per world, so that a seed means the same for
-//! ever and on every machine.
+//! The only source of randomness: one value-stable generator per simulation, so that a seed produces the same run in
+//! every version and on every machine.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-/// A seeded generator with the few draws the simulator needs.
+/// A seeded random number generator with the few distributions that the simulator needs.
 pub(crate) struct Dice(ChaCha8Rng);
 
 impl Dice {
@@ -12,42 +12,42 @@ impl Dice {
         Dice(ChaCha8Rng::seed_from_u64(seed))
     }
 
-    /// Any value.
+    /// Returns 64 random bits.
     pub(crate) fn bits(&mut self) -> u64 {
         self.0.next_u64()
     }
 
-    /// Below `bound`, which must not be 0. The bias of the modulo is far below what any rate here means.
+    /// Returns a value below `bound`, which must not be 0. The modulo bias is negligible for the rates used here.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.0.next_u64() % bound
     }
 
-    /// From `low` to `high`, both included.
+    /// Returns a value in `low..=high`.
     pub(crate) fn range(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
-    /// The same for sizes.
+    /// Returns a size in `low..=high`.
     pub(crate) fn size(&mut self, low: usize, high: usize) -> usize {
         self.range(low as u64, high as u64) as usize
     }
 
-    /// True in `ppm` of a million draws.
+    /// Returns true with a probability of `ppm` parts per million.
     pub(crate) fn chance_ppm(&mut self, ppm: u32) -> bool {
         ppm != 0 && self.below(1_000_000) < u64::from(ppm)
     }
 
-    /// True once in `n`.
+    /// Returns true with a probability of 1 in `n`.
     pub(crate) fn one_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    /// One of the values.
+    /// Returns a random element of `values`.
     pub(crate) fn pick<T: Copy>(&mut self, values: &[T]) -> T {
         values[self.below(values.len() as u64) as usize]
     }
 
-    /// A waiting time around `mean`: mostly shorter, now and then four times as long.
+    /// Returns a delay around `mean`: usually shorter, occasionally up to four times as long.
     pub(crate) fn around(&mut self, mean: u64) -> u64 {
         let spread = if self.one_in(8) { 4 * mean } else { mean + mean / 2 };
         1 + self.below(spread.max(1))

@@ -1,10 +1,10 @@
-//! The disk of a node: log, mark, snapshots and state tables, by rules 1-6 of "The log" in the design.
+//! The simulated disk of a node: log, mark, snapshots and state tables. It follows rules 1-6 of "The log" in the
+//! design.
 //!
-//! What is modelled: persists wait in a queue, some of them are folded into one write, and the write is
-//! synced some time later. A crash in between leaves the write there or not (a torn last batch is cut by
-//! the scanner as a whole, so a prefix of what was queued survives), and the mark behind it or not. A
-//! failed sync may leave the write visible in the page cache and absent from the platter (R52). Rot cuts
-//! the log; a scan may see it, otherwise the mark tells.
+//! Persists wait in a queue, several are merged into one write, and the write is synced some time later. After a crash
+//! in between, the write may or may not be on disk (the scanner drops a torn last batch entirely, so a prefix of the
+//! queue survives), and so may the mark that follows it. A failed sync may leave the write visible in the page cache
+//! but missing from stable storage (R52). Bit rot truncates the log; either the scan detects it, or the mark does.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::bug::SimBug;
 use super::dice::Dice;
 use super::machine::{Machine, decode_configuration};
 
-/// A log from its base on.
+/// A log: its base and the entries after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
     pub(crate) base: LogBase,
@@ -42,7 +42,7 @@ impl Log {
         self.entries.get(offset as usize)
     }
 
-    /// Id and checksum at an index, the base included.
+    /// ID and checksum at an index, including the base.
     pub(crate) fn at(&self, index: Index) -> Option<LogBase> {
         if index == self.base.id.index {
             return Some(self.base);
@@ -99,14 +99,14 @@ impl Log {
     }
 }
 
-/// The file beside the log (rule 2).
+/// The mark file next to the log (rule 2).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mark {
     /// Term and vote; its `commit` is not used.
     pub(crate) hard_state: HardState,
-    /// Last entry known to be synced; at most the durable log.
+    /// Last entry known to be synced. Never beyond the end of the durable log.
     pub(crate) synced: EntryId,
-    /// The log is about to be restarted after this snapshot, whose file is complete.
+    /// The log is about to be reset to this snapshot, whose file is complete.
     pub(crate) resetting: Option<EntryId>,
     pub(crate) boot: Boot,
     pub(crate) suspicion: Option<Boot>,
@@ -122,34 +122,34 @@ pub(crate) struct SnapshotFile {
 /// A write that is being synced.
 #[derive(Clone, Copy, Debug)]
 struct Flight {
-    /// The first so many of the queue.
+    /// Number of persists at the front of the queue that this write contains.
     count: usize,
     fails: bool,
 }
 
-/// What a completed sync did; the world tells the oracle.
+/// Result of a completed sync, which the simulation reports to the oracle.
 pub(crate) enum Completion {
-    /// These are durable, in order.
+    /// These persists are now durable, in order.
     Done(Vec<Persist>),
-    /// The sync failed: nothing will ever be durable again in this run of the process.
+    /// The sync failed. No further write becomes durable until the process restarts.
     Failed {
-        /// The page cache goes on showing the write.
+        /// The write remains visible in the page cache.
         cached: bool,
     },
 }
 
-/// What an open found.
+/// Result of opening the disk.
 pub(crate) struct Opened {
     pub(crate) identity: Identity,
     pub(crate) recovered: Recovered,
-    /// The node became suspect by this open.
+    /// Opening the disk made the node suspect.
     pub(crate) newly_suspect: bool,
 }
 
 /// One node's disk.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
-    /// As reads see it: the page cache.
+    /// The log as reads see it, including the page cache.
     pub(crate) log: Log,
     hard_state: HardState,
     /// The membership at the base of the log; empty when none is known.
@@ -157,28 +157,29 @@ pub(crate) struct Disk {
     pub(crate) mark: Mark,
     pub(crate) snapshot: Option<SnapshotFile>,
     partial: Option<(SnapshotMeta, Vec<u8>)>,
-    /// State tables: what is in the page cache, and what a power cut leaves at least.
+    /// The state tables, as in the page cache and (below) as guaranteed to survive a power cut.
     pub(crate) machine: Machine,
     pub(crate) machine_synced: Machine,
     queue: VecDeque<Persist>,
     flight: Option<Flight>,
     /// A sync failed: no write of this process will be synced any more.
     pub(crate) poisoned: bool,
-    /// The platter, when a failed sync has left it behind the page cache.
+    /// Contents of stable storage, if it lags behind the page cache after a failed sync.
     behind: Option<Box<Platter>>,
     /// The scanner sees a hole.
     scanned_damage: bool,
-    /// Damage was done on purpose: a suspicion is right.
+    /// Corruption was injected, so a suspicion is justified.
     pub(crate) damaged: bool,
-    /// End of the log before part of it was lost without a trace on this disk.
+    /// End of the log before it lost entries without leaving evidence on this disk.
     lost: Option<EntryId>,
-    /// The write that is being completed makes this node suspect. What waited for it was said before.
+    /// The write being completed makes this node suspect. Messages that waited for this write were created before the
+    /// suspicion.
     pub(crate) is_raising: bool,
     /// The snapshot before the newest one, while that one is not synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
-    /// A suspect that has lost more is suspect anew, by the number of this boot. Without it the leader
-    /// has to mistrust every boot of a suspect.
+    /// A suspect node that loses more data renews its suspicion with the current boot number. Without this, the leader
+    /// has to distrust every boot of a suspect node.
     pub(crate) renews_suspicion: bool,
 }
 
@@ -187,12 +188,12 @@ struct Platter {
     log: Log,
     hard_state: HardState,
     base_configuration: Arc<Configuration>,
-    /// Writes after the lost one were synced: the scanner finds valid batches after a hole.
+    /// Later writes were synced after the lost one, so the scanner finds valid batches after a hole.
     later_writes: bool,
 }
 
 impl Disk {
-    /// An empty folder.
+    /// An empty data directory.
     pub(crate) fn empty(bug: Option<SimBug>) -> Disk {
         Disk {
             bug,
@@ -200,7 +201,7 @@ impl Disk {
         }
     }
 
-    /// A founder's disk: configuration entry 1 in term 1, mark written.
+    /// The disk of a bootstrap node: configuration entry 1 in term 1, and the mark.
     pub(crate) fn founded(entry: &Entry, bug: Option<SimBug>) -> Disk {
         let mut disk = Disk::empty(bug);
         disk.log.append(entry);
@@ -216,12 +217,12 @@ impl Disk {
 
     // ---- writes ------------------------------------------------------------------------------------
 
-    /// Hands a write to the log writer.
+    /// Submits a write to the log writer.
     pub(crate) fn submit(&mut self, persist: Persist) {
         self.queue.push_back(persist);
     }
 
-    /// Starts a sync when there is something to write and none is under way. True when it began.
+    /// Starts a sync if there is something to write and none is in progress. Returns whether it started one.
     pub(crate) fn start_sync(&mut self, fold_max: usize, fails: bool) -> bool {
         if self.flight.is_some() || self.queue.is_empty() || self.poisoned {
             return false;
@@ -253,7 +254,7 @@ impl Disk {
         }
     }
 
-    /// The sync returned.
+    /// Completes the sync in progress.
     pub(crate) fn finish_sync(&mut self, dice: &mut Dice, raise_mark: bool) -> Completion {
         let flight = self.flight.take().expect("a sync is under way");
         if flight.fails {
@@ -357,7 +358,7 @@ impl Disk {
         }
     }
 
-    /// Remembers the newest membership among entries that are about to be cut.
+    /// Records the newest membership among the entries that are about to be compacted.
     fn note_base_configuration(&mut self, index: Index) {
         let cut = self.log.entries.iter().take_while(|entry| entry.index() <= index);
         if let Some(entry) = cut.filter(|entry| entry.kind == EntryKind::Configuration).last() {
@@ -385,21 +386,21 @@ impl Disk {
         }
     }
 
-    // ---- what is there -----------------------------------------------------------------------------
+    // ---- queries -----------------------------------------------------------------------------------
 
-    /// The log a power cut cannot take.
+    /// The log that survives a power cut.
     pub(crate) fn durable_log(&self) -> &Log {
         self.behind.as_ref().map_or(&self.log, |platter| &platter.log)
     }
 
-    /// Term and vote a power cut cannot take: log and mark both have them (rule 3).
+    /// The term and vote that survive a power cut. Both the log and the mark store them (rule 3).
     pub(crate) fn durable_vote(&self) -> HardState {
         self.behind
             .as_ref()
             .map_or(self.hard_state, |platter| platter.hard_state)
     }
 
-    /// The entry at an index once everything submitted is written.
+    /// The entry at an index after all submitted writes have completed.
     pub(crate) fn submitted_at(&self, index: Index) -> Option<LogBase> {
         for persist in self.queue.iter().rev() {
             if let Some(entry) = persist.entries.iter().find(|entry| entry.index() == index) {
@@ -421,7 +422,7 @@ impl Disk {
         self.log.at(index)
     }
 
-    /// First index that is not covered by the base, as submitted.
+    /// First index after the log base, taking submitted writes into account.
     pub(crate) fn submitted_base(&self) -> Index {
         let resets = self
             .queue
@@ -430,7 +431,7 @@ impl Disk {
         resets.last().unwrap_or(self.log.base.id.index)
     }
 
-    /// Entries from the disk, as the log reader gives them.
+    /// Reads entries from the disk, like the log reader.
     pub(crate) fn read_entries(&self, from: Index, end: Index, bytes_max: usize) -> Loaded {
         let mut bytes = 0;
         let mut entries = Vec::new();
@@ -451,7 +452,7 @@ impl Disk {
         }
     }
 
-    /// A piece of the snapshot, if it is still that one.
+    /// Reads a chunk of the snapshot, unless the snapshot has been replaced.
     pub(crate) fn read_chunk(&self, meta: &SnapshotMeta, offset: u64, bytes_max: usize) -> Loaded {
         let Some(file) = self.snapshot.as_ref().filter(|file| file.meta == *meta) else {
             return Loaded::Gone;
@@ -461,7 +462,7 @@ impl Disk {
         Loaded::Chunk(file.bytes.slice(start..end))
     }
 
-    /// Memberships this disk knows, newest last.
+    /// Memberships on this disk, newest last.
     pub(crate) fn configurations(&self) -> Vec<(Index, Configuration)> {
         let mut all = Vec::new();
         if !self.base_configuration.members.is_empty() {
@@ -478,7 +479,7 @@ impl Disk {
         all
     }
 
-    /// Makes a snapshot of the state machine and syncs it.
+    /// Creates a snapshot of the state machine and syncs it.
     pub(crate) fn make_snapshot(&mut self) -> SnapshotMeta {
         let bytes = self.machine.encode();
         let meta = SnapshotMeta {
@@ -506,15 +507,15 @@ impl Disk {
         true
     }
 
-    // ---- crashes and damage ------------------------------------------------------------------------
+    // ---- crashes and corruption --------------------------------------------------------------------
 
-    /// The process ends; with `power`, so does what no sync has returned for. Returns (a write was under
-    /// way, it ended between log and mark).
+    /// Crashes the process. With `power`, unsynced data is lost too. Returns whether a write was in progress, and
+    /// whether the crash happened between the log and the mark.
     pub(crate) fn crash(&mut self, power: bool, dice: &mut Dice) -> (bool, bool) {
         let in_flight = self.flight.is_some() || !self.queue.is_empty();
         let mut between = false;
         if let Some(flight) = self.flight.take() {
-            // It reached the disk whole, or the scanner cuts it whole.
+            // Either the batch reached the disk completely, or the scanner drops it completely.
             if !flight.fails && dice.one_in(2) {
                 self.write_log(flight.count);
                 between = dice.one_in(2);
@@ -537,7 +538,7 @@ impl Disk {
         (in_flight, between)
     }
 
-    /// State tables lose an end; so does a log whose failed sync was never repaired.
+    /// Drops the latest changes of the state tables, and of a log whose failed sync was never repaired.
     fn lose_page_cache(&mut self, dice: &mut Dice) {
         let newest = self.machine.applied.id.index.0;
         let keep = dice.range(self.machine_synced.applied.id.index.0, newest);
@@ -558,7 +559,7 @@ impl Disk {
         }
     }
 
-    /// [`SimBug::AppliedIndexApart`]: the effects are there, the index is an older one.
+    /// [`SimBug::AppliedIndexApart`]: keeps the effects of the entries, but rolls back the applied index.
     fn forget_applied_index(&mut self, dice: &mut Dice) {
         let back = dice.below(4);
         let index = Index(self.machine.applied.id.index.0.saturating_sub(back));
@@ -567,8 +568,9 @@ impl Disk {
         }
     }
 
-    /// Part of the log is gone. `seen`: the scanner finds the hole by itself; otherwise the end is lost
-    /// cleanly, below the mark, so that only the mark tells (above it nobody could: a known limit).
+    /// Destroys part of the log. If `seen`, the scanner detects the hole. Otherwise the log is cleanly truncated below
+    /// the mark, so that only the mark reveals the loss (a loss above the mark is undetectable, which is a known
+    /// limitation).
     pub(crate) fn rot(&mut self, dice: &mut Dice) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
@@ -582,7 +584,7 @@ impl Disk {
         self.log.truncate_from(Index(from));
         self.scanned_damage |= seen;
         self.damaged = true;
-        // Term and vote of the log may be old as well; the mark has them.
+        // The term and vote in the log may be rolled back too; the mark still has them.
         if dice.one_in(2) {
             self.hard_state = HardState {
                 term: self.log.last().id.term,
@@ -593,10 +595,10 @@ impl Disk {
         true
     }
 
-    /// The end of the log is gone and the mark with it, as when the last batch has rotted: nothing here tells.
-    /// What the state holds stays, or the two would contradict each other. So does the newest membership: with an
-    /// older one, in which it is alone, a node would elect itself, and no core could know. True when there was
-    /// such an end.
+    /// Truncates the log and rolls back the mark with it, as if the last batch had been corrupted, so that the loss is
+    /// locally undetectable. Applied entries are kept, because log and state would otherwise be inconsistent. The
+    /// newest membership is kept too: with an older one in which it is the only voter, a node would elect itself, and
+    /// no core could prevent that. Returns whether any entries could be removed.
     pub(crate) fn shorten(&mut self, dice: &mut Dice) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
@@ -620,19 +622,19 @@ impl Disk {
         true
     }
 
-    /// True when the log reaches again as far as before it was shortened.
+    /// Returns whether the log has grown back to where it ended before it was shortened.
     pub(crate) fn has_regained(&self) -> bool {
         self.lost
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
-    /// True when a suspicion is right.
+    /// Returns whether a suspicion is justified.
     pub(crate) fn is_harmed(&self) -> bool {
         self.damaged || self.lost.is_some()
     }
 
-    /// The folder is replaced by an older copy. The other members know a later start of this node than the copy
-    /// does: they tell it when it starts, and it marks itself (`server/starts.rs`).
+    /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
+    /// the copy has. They report it when the node starts, and the node marks itself as suspect (`server/starts.rs`).
     pub(crate) fn put_back(&mut self, copy: Disk) {
         let newest = self.mark.boot;
         *self = copy;
@@ -644,7 +646,7 @@ impl Disk {
 
     // ---- opening -----------------------------------------------------------------------------------
 
-    /// Opens the disk as the storage does, rules 3-6.
+    /// Opens the disk like the real storage (rules 3-6).
     pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> Opened {
         assert!(self.flight.is_none() && self.queue.is_empty(), "opened twice");
         self.mark.boot = Boot(self.mark.boot.0 + 1);
@@ -654,7 +656,7 @@ impl Disk {
         let newly_suspect = self.judge();
         self.restart_log_at_state();
         if self.bug != Some(SimBug::CacheTrusted) {
-            // Rule 6: written again and synced before the first message is answered.
+            // Rule 6: the data is rewritten and synced before the node responds to any message.
             self.behind = None;
             self.mark.synced = self.log.last().id;
             self.mark.hard_state = self.hard_state;
@@ -678,7 +680,7 @@ impl Disk {
         }
     }
 
-    /// Rule 3: the higher term wins; in one term a vote beats none.
+    /// Rule 3: the higher term wins; within a term, a vote wins over no vote.
     fn merge_votes(&mut self) {
         let marked = self.mark.hard_state;
         if marked.term > self.hard_state.term {
@@ -693,9 +695,9 @@ impl Disk {
         self.hard_state.commit = self.hard_state.commit.min(last.index);
     }
 
-    /// A crash between the mark that announces a reset and the reset itself: it is done now. Only then may a
-    /// snapshot stand in for what the mark names. One that merely happens to cover it (of the node's own
-    /// making) does not: a log that has lost what the mark names may have lost all that was promised since.
+    /// Completes a log reset that the mark announced but a crash interrupted. Only in this case may a snapshot
+    /// substitute for the entry in the mark. A snapshot that the node created itself and that happens to cover the
+    /// entry does not: a log that has lost this entry may also have lost everything acknowledged since.
     fn finish_reset(&mut self) {
         let Some(announced) = self
             .mark
@@ -719,8 +721,8 @@ impl Disk {
             entries: VecDeque::new(),
         };
         self.base_configuration = Arc::new(meta.configuration.clone());
-        // Damage that nothing but the mark would have told is gone with the log it was in: all that was
-        // promised lay before the snapshot.
+        // Corruption that only the mark would have revealed is discarded with the old log: all acknowledged entries
+        // precede the snapshot.
         self.damaged = self.scanned_damage;
         if self.machine.applied.id.index < meta.last.index {
             assert!(self.install(&meta));
@@ -731,7 +733,7 @@ impl Disk {
         self.log.at(id.index).is_some_and(|at| at.id == id)
     }
 
-    /// A crash between the reset of the log and the install: the snapshot is loaded now.
+    /// Installs the snapshot if a crash happened between the log reset and the installation.
     fn install_if_behind(&mut self) {
         if self.machine.applied.id.index >= self.log.base.id.index {
             return;
@@ -745,7 +747,7 @@ impl Disk {
         assert!(self.install(&meta));
     }
 
-    /// Rule 5. True when the node became suspect just now.
+    /// Applies rule 5. Returns whether the node has just become suspect.
     fn judge(&mut self) -> bool {
         let mark = self.mark.synced;
         let held = mark.index < self.log.base.id.index || self.holds(mark);
@@ -766,7 +768,7 @@ impl Disk {
         applied.id.index >= self.log.base.id.index && self.log.at(applied.id.index) != Some(applied)
     }
 
-    /// Rule 5: a log cut below the applied index starts anew there; the state is synced first.
+    /// Rule 5: a log that ends before the applied index is reset to that index. The state is synced first.
     fn restart_log_at_state(&mut self) {
         if self.machine.applied.id.index <= self.log.last().id.index {
             return;

@@ -1,4 +1,4 @@
-//! Carries out the effects of a core, as the runtime does, and checks every one of them.
+//! Executes the effects of a core like the real runtime, and checks each of them.
 
 use raft::{
     Body, Effects, EntryKind, Index, Input, Load, Message, NodeId, Persist, RoleChange, RoleKind,
@@ -18,7 +18,7 @@ use super::plan::MS;
 use super::world::{SimEvent, World};
 
 impl World {
-    /// Gives the core an input and carries out what follows from it.
+    /// Passes an input to the core and executes the resulting effects.
     pub(crate) fn step(&mut self, at: usize, input: Input) -> Checked {
         match &mut self.nodes[at].process {
             Some(process) => process.raft.step(input),
@@ -27,8 +27,8 @@ impl World {
         self.drain(at)
     }
 
-    /// Carries out effects until there are none. Entries that a plan applies at once are applied here, in a loop:
-    /// a backlog can be thousands of entries long, and the core may hand them out one by one.
+    /// Executes effects until there are none left. If the plan applies entries immediately, they are applied here in a
+    /// loop, because a backlog can have thousands of entries and the core may emit them one by one.
     pub(crate) fn drain(&mut self, at: usize) -> Checked {
         loop {
             let Some(process) = &mut self.nodes[at].process else {
@@ -64,7 +64,7 @@ impl World {
             role,
             configuration,
         } = effects;
-        // The role first: entries in the same effects were appended in it.
+        // Handle the role change first, because entries in the same effects were appended in the new role.
         if let Some(change) = role {
             self.note_role(at, change)?;
         }
@@ -172,7 +172,7 @@ impl World {
         Ok(())
     }
 
-    /// The log of a new leader, before it appends anything.
+    /// Checks the log of a new leader before it appends anything.
     fn check_elected(&mut self, at: usize) -> Checked {
         let node = &self.nodes[at];
         let term = node.process.as_ref().expect("running").term;
@@ -243,7 +243,7 @@ impl World {
         Ok(())
     }
 
-    /// The log writer takes what is queued, if it is idle.
+    /// Starts syncing the queued writes if the log writer is idle.
     fn maybe_sync(&mut self, at: usize) {
         let fails = !self.healing && self.dice.chance_ppm(self.plan.sync_fail_ppm);
         let node = &mut self.nodes[at];
@@ -258,7 +258,7 @@ impl World {
         self.schedule(delay, SimEvent::Synced { node: at, life });
     }
 
-    /// A sync has returned.
+    /// Handles a completed sync.
     pub(crate) fn synced(&mut self, at: usize) -> Checked {
         let raise_mark = self.dice.chance_ppm(self.plan.mark_raise_ppm);
         let node = &mut self.nodes[at];
@@ -295,7 +295,7 @@ impl World {
             }
         }
         self.maybe_sync(at);
-        // One completion each or one for all: the core must not care.
+        // Report completions either individually or together. The core must handle both.
         let together = self.dice.one_in(2);
         let newest = persists.last().expect("a sync of something").token;
         for persist in persists {
@@ -309,7 +309,7 @@ impl World {
         Ok(())
     }
 
-    /// A read for a slow member is done.
+    /// Handles a completed disk read for a slow member.
     pub(crate) fn loaded(&mut self, at: usize, load: Load) -> Checked {
         let disk = &self.nodes[at].disk;
         let result = match load.what {
@@ -434,13 +434,13 @@ impl World {
         leader_completeness::first_commit(process.term, held.id.term)
     }
 
-    /// The state machine has had its time for what is in the queue.
+    /// Applies the queued entries after the simulated apply delay.
     pub(crate) fn apply_due(&mut self, at: usize) -> Checked {
         self.process(at).apply_scheduled = false;
         self.drain(at)
     }
 
-    /// Everything in the queue is applied. The caller carries out what follows.
+    /// Applies all queued entries. The caller executes the resulting effects.
     fn apply_queued(&mut self, at: usize) -> Checked {
         let entries = std::mem::take(&mut self.process(at).apply_queue);
         let Some(last) = entries.back().map(raft::Entry::index) else {
@@ -482,7 +482,7 @@ impl World {
         self.operation_applied(at, entry.index(), outcome)
     }
 
-    /// Members that were wiped once and are members again.
+    /// Counts wiped nodes that have become members again.
     fn count_rejoins(&mut self, at: usize) {
         let first_lives = (self.plan.voters + self.plan.spares) as u64;
         let configuration = self.nodes[at].disk.machine.configuration.clone();
@@ -497,7 +497,7 @@ impl World {
         }
     }
 
-    /// After enough entries the state is synced, and the log may be cut up to it.
+    /// After enough entries, syncs the state and allows the log to be compacted up to it.
     fn maybe_compact(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
@@ -513,7 +513,7 @@ impl World {
     pub(crate) fn make_snapshot(&mut self, at: usize, at_least: Index) -> Checked {
         let disk = &self.nodes[at].disk;
         let applied = disk.machine.applied.id.index;
-        // One that was received meanwhile is newer than what could be made.
+        // A snapshot received in the meantime is newer than any that could be created now.
         let is_newest = disk
             .snapshot
             .as_ref()
@@ -558,7 +558,7 @@ impl World {
         self.step(at, Input::Installed(meta))
     }
 
-    /// The watch on free space reports.
+    /// Reports the free disk space to the core, like the real space monitor.
     pub(crate) fn set_space(&mut self, at: usize, space: Space) -> Checked {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());

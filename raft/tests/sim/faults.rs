@@ -1,5 +1,5 @@
-//! What goes wrong, within what the design survives: at any time, in every membership that a node may
-//! act on, a majority of the voters has lost nothing. (Beyond it there is only the recovery command.)
+//! Fault injection, within the limits that the design tolerates: at any time, in every membership that a node may act
+//! on, a majority of the voters has lost no data. Beyond that, only the recovery command helps.
 
 use raft::Space;
 
@@ -9,11 +9,11 @@ use super::invariants::{Checked, is_quorum};
 use super::plan::{MS, NODES_MAX};
 use super::world::{SimEvent, World, founding_entry};
 
-/// Does its harm to the node at this place.
+/// Injects a fault into the node at the given position.
 type Fault = fn(&mut World, usize) -> Checked;
 
 impl World {
-    /// The next fault.
+    /// Injects the next fault.
     pub(crate) fn fault(&mut self) -> Checked {
         let weights = self.plan.faults.clone();
         let table: [(u64, Fault); 13] = [
@@ -36,7 +36,7 @@ impl World {
             return Ok(());
         }
         let mut draw = self.dice.below(total);
-        // Half of the faults hit the leader, where it hurts.
+        // Half of the faults target the leader, where they have the most impact.
         let any = self.dice.below(self.nodes.len() as u64) as usize;
         let victim = if self.dice.one_in(2) {
             self.leader().unwrap_or(any)
@@ -62,7 +62,7 @@ impl World {
         self.stop(at, true)
     }
 
-    /// R37: the power of all nodes at once.
+    /// R37: cuts the power of all nodes simultaneously.
     fn blackout(&mut self, _: usize) -> Checked {
         self.counters.blackouts += 1;
         for at in 0..self.nodes.len() {
@@ -71,14 +71,15 @@ impl World {
         Ok(())
     }
 
-    // ---- damage ------------------------------------------------------------------------------------
+    // ---- corruption --------------------------------------------------------------------------------
 
-    /// The node may lose what it has promised: every membership in force anywhere keeps a clean quorum.
+    /// Returns whether the node may lose acknowledged data: every membership in effect on any node must keep an intact
+    /// quorum.
     fn may_be_harmed(&self, victim: usize) -> bool {
         self.survives(victim, |_| true)
     }
 
-    /// The same, where only those of the others count that hold something.
+    /// Like `may_be_harmed`, but counts only the other nodes whose disk satisfies `holds`.
     fn survives(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
         if self.damages >= self.plan.damage_max || self.now < self.changing_until {
             return false;
@@ -94,7 +95,7 @@ impl World {
             .iter()
             .flat_map(|node| node.configurations(committed))
             .all(|mut configuration| {
-                // A learner may be promoted before its leader hears what became of it.
+                // A learner may be promoted before its leader learns of its data loss.
                 let learners: Vec<raft::Member> = configuration.members.values().cloned().collect();
                 for member in learners.into_iter().filter(|member| !stays_clean(member)) {
                     configuration.voters.insert(member.id);
@@ -107,7 +108,7 @@ impl World {
         if !self.may_be_harmed(at) {
             return Ok(());
         }
-        // Rot is found when the folder is opened, so the process goes down first.
+        // Bit rot is detected when the data directory is opened, so stop the process first.
         self.stop(at, self.nodes[at].life.is_multiple_of(2))?;
         if self.nodes[at].disk.rot(&mut self.dice) {
             self.damages += 1;
@@ -125,8 +126,8 @@ impl World {
         Ok(())
     }
 
-    /// The log comes back shorter than it was acknowledged, and the disk does not tell. The node votes with what
-    /// is left, so no core survives this unless a majority of the others holds all of it.
+    /// Removes acknowledged entries from the log without leaving evidence on the disk. The node votes based on the
+    /// remaining log, so no core can tolerate this unless a majority of the other nodes has all entries.
     pub(crate) fn shorten(&mut self, at: usize) -> Checked {
         let last = self.nodes[at].disk.log.last().id;
         let holds = |disk: &Disk| {
@@ -137,7 +138,7 @@ impl World {
             return Ok(());
         }
         self.stop(at, true)?;
-        // The write under way may have reached the disk: nobody but this node has that.
+        // The write in progress may have reached the disk, and no other node has its entries.
         let is_same = self.nodes[at].disk.log.last().id == last;
         if is_same && self.nodes[at].disk.shorten(&mut self.dice) {
             self.damages += 1;
@@ -153,7 +154,7 @@ impl World {
         Ok(())
     }
 
-    /// An older copy of the whole folder: log, votes, state, snapshots.
+    /// Restores an older copy of the entire data directory: log, votes, state and snapshots.
     fn put_back(&mut self, at: usize) -> Checked {
         if self.nodes[at].copy.is_none() || !self.may_be_harmed(at) {
             return Ok(());
@@ -172,7 +173,7 @@ impl World {
         Ok(())
     }
 
-    /// The folder is empty; the node is another member from now on (R30).
+    /// Empties the data directory. The node is a different member from now on (R30).
     fn wipe(&mut self, at: usize) -> Checked {
         if !self.may_be_harmed(at) {
             return Ok(());
@@ -198,7 +199,7 @@ impl World {
         Ok(())
     }
 
-    /// [`SimBug::FoundsTwice`]: AUTO_INIT on an empty disk beside a living cluster (R50).
+    /// [`SimBug::FoundsTwice`]: `AUTO_INIT` on an empty disk next to a running cluster (R50).
     fn found_again(&mut self, at: usize) {
         let member = self.nodes[at].member();
         let founding = raft::Configuration {
@@ -217,7 +218,7 @@ impl World {
         self.schedule(delay, SimEvent::Mend);
     }
 
-    /// Two groups that do not hear each other.
+    /// Splits the nodes into two groups that cannot reach each other.
     fn partition(&mut self, _: usize) -> Checked {
         let side = self.dice.bits();
         for from in 0..self.nodes.len() {
@@ -231,7 +232,7 @@ impl World {
         Ok(())
     }
 
-    /// One node is not heard, or does not hear, by all or by one (R34).
+    /// Drops the outgoing or the incoming messages of one node, for one peer or for all (R34).
     fn cut_one_way(&mut self, at: usize) -> Checked {
         let only = if self.dice.one_in(2) {
             Some(self.dice.below(NODES_MAX as u64) as usize)
@@ -286,7 +287,7 @@ impl World {
         self.set_space(at, space)
     }
 
-    /// The end of all faults: links mended, pauses over, room on the disks, everything running.
+    /// Ends all faults: heals the links, resumes paused nodes, frees disk space, and starts all nodes.
     pub(crate) fn end_faults(&mut self) -> Checked {
         self.healing = true;
         self.net.mend();

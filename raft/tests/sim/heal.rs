@@ -1,6 +1,6 @@
-//! The second phase: no faults any more. Within a bounded time there must be a leader, every member must
-//! have caught up, every suspicion must be gone, wiped nodes must be members again, and one write and one
-//! read of every key must succeed. Then all replicas are equal and hold every answered write.
+//! The healing phase, without faults. Within a bounded time there must be a leader, every member must have caught up,
+//! every suspicion must be cleared, wiped nodes must be members again, and one write and one read of every key must
+//! succeed. Then all replicas must be equal and contain every acknowledged write.
 
 use bytes::Bytes;
 use raft::{Append, Body, Boot, Entry, EntryId, EntryKind, Input, Message, Sender, Space};
@@ -11,23 +11,23 @@ use super::node::SessionState;
 use super::plan::MS;
 use super::world::World;
 
-/// Virtual time the cluster has for it. Elections take at most some seconds with the longest timeouts a
-/// plan draws; removing and adding members one by one takes the rest.
+/// Timeout of the healing phase, in virtual time. Elections take at most a few seconds with the longest timeouts of any
+/// plan; the rest is for removing and adding members one by one.
 const HEAL_US: u64 = 120_000 * MS;
 
-/// How often the operator looks.
+/// Interval at which the simulated operator checks the cluster.
 const LOOK_US: u64 = 50 * MS;
 
 impl World {
-    /// Runs the phase.
+    /// Runs the healing phase.
     pub(crate) fn heal(&mut self) -> Checked {
         self.end_faults()?;
-        // No more client load of its own: what is written below must settle.
+        // Use a light client load instead of the plan's, so that the writes below can settle.
         self.plan.client_every_us = 5 * MS;
-        // The log writer takes all that waits, or a disk that is slow by plan never catches up.
+        // The log writer must merge all queued writes, or a disk that the plan made slow never catches up.
         self.plan.fold_max = usize::MAX;
-        // With one entry of one append under way at a time, thousands of them to send again, and the slowest
-        // disks and links, being far behind would look like being stuck.
+        // With one single-entry append in flight at a time, thousands of entries to resend, and the slowest disks and
+        // links, a lagging node would appear to be stuck.
         self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MS);
         self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MS);
         self.run_for_settling(
@@ -47,7 +47,7 @@ impl World {
         self.check_conflicts()
     }
 
-    /// Nobody needs a snapshot any more, although writes go on.
+    /// Returns whether no member needs a snapshot, although writes continue.
     fn all_keep_up(&self) -> bool {
         let status = self
             .leader()
@@ -59,7 +59,8 @@ impl World {
         })
     }
 
-    /// A loss that only the leader can know of, and nothing that would make it another one.
+    /// Occasionally shortens a follower's log. Only the current leader can detect this loss, and no other fault is
+    /// active that could replace that leader.
     fn shorten_a_follower(&mut self) -> Checked {
         let leader = self.leader();
         let at = self.dice.below(self.nodes.len() as u64) as usize;
@@ -70,8 +71,8 @@ impl World {
         Ok(())
     }
 
-    /// The very last: a leader that lacks a committed entry, as when two disks of three have gone back. No core
-    /// can mend that, but every node that holds the entry must keep it and tell.
+    /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No core can
+    /// repair that, but every node that has the entry must keep it and report the conflict.
     fn check_conflicts(&mut self) -> Checked {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else {
@@ -124,7 +125,7 @@ impl World {
         Ok(())
     }
 
-    /// Lets time pass, with an operator at hand, until `done`.
+    /// Advances time, with the simulated operator active, until `done` returns true.
     fn run_for_settling(
         &mut self,
         mut done: impl FnMut(&mut World) -> Result<bool, Violation>,
@@ -162,7 +163,7 @@ impl World {
         )
     }
 
-    /// Removes wiped members, adds what is no member, starts what cannot write any more.
+    /// Removes wiped members, adds nodes that are not members, and restarts nodes that can no longer write.
     fn operator_heals(&mut self) -> Checked {
         if let Some(leader) = self.leader()
             && let Some(change) = self.needed_change(leader)
@@ -182,7 +183,7 @@ impl World {
         Ok(())
     }
 
-    /// Every key was written and read since the faults ended. Asks for what is missing.
+    /// Returns whether every key was written and read since the faults ended. Issues the missing operations.
     fn writes_and_reads_done(&mut self) -> Result<bool, Violation> {
         let goal = *self.heal_goal.get_or_insert_with(|| {
             let mut goal = self.oracle.told.versions;
@@ -210,7 +211,8 @@ impl World {
         Ok(false)
     }
 
-    /// A leader, a simple membership of living nodes, all caught up, no suspects.
+    /// Returns whether there is a leader, the membership is not joint, and all members are running, caught up and not
+    /// suspect.
     fn settled(&mut self) -> Result<bool, Violation> {
         let Some(leader) = self.leader() else {
             return Ok(false);

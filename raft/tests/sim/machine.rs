@@ -1,7 +1,7 @@
-//! The replicated state machine of the simulated cluster: a few registers with version numbers, the
-//! sessions that make an operation happen once (R16, R17, R48), and a digest over everything applied.
+//! The replicated state machine of the simulated cluster: a few versioned registers, sessions for exactly-once
+//! semantics (R16, R17, R48), and a digest of all applied entries.
 //!
-//! Deterministic: it sees the entry and its own state, nothing else.
+//! It is deterministic: it depends only on the entry and its own state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use raft::{Checksum, Configuration, Entry, EntryId, EntryKind, LogBase};
 
 use super::bug::SimBug;
 
-/// Results kept per session; the window of the proposer is the same, so an operation that still waits
-/// for its answer is never below the watermark.
+/// Number of results kept per session. The proposer uses the same window, so a pending operation is never below the
+/// watermark.
 pub(crate) const WINDOW: u64 = 16;
 
-/// Keys at most.
+/// Maximum number of keys.
 pub(crate) const KEYS_MAX: usize = 4;
 
-/// Names an operation for ever: the node, its incarnation and boot, and a counter of that boot.
+/// Unique ID of an operation: the node, its incarnation and boot, and a per-boot counter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct OpId {
     pub(crate) node: u64,
@@ -32,15 +32,15 @@ pub(crate) struct OpId {
 pub(crate) enum Command {
     /// Opens the session of (incarnation, boot) and closes an earlier one of that node.
     Open(OpId),
-    /// Writes a key. The state machine knows the write by `op`; the oracle by `stamp`, which no two writes
-    /// of clients share even when the runtime makes a mistake with operation ids.
+    /// Writes a key. The state machine identifies the write by `op`. The oracle uses `stamp`, which is unique even if
+    /// the runtime assigns operation IDs incorrectly.
     Put { op: OpId, stamp: u64, key: u8 },
 }
 
 const COMMAND_BYTES: usize = 42;
 
 impl Command {
-    /// The payload, padded to `bytes` when that is more.
+    /// Encodes the command, padded to at least `bytes`.
     pub(crate) fn encode(self, bytes: usize) -> Bytes {
         let (tag, op, stamp, key) = match self {
             Command::Open(op) => (1, op, 0, 0),
@@ -56,7 +56,7 @@ impl Command {
         Bytes::from(out)
     }
 
-    /// The reverse; `None` for anything this module did not make.
+    /// Decodes a command; `None` if the payload was not encoded by this module.
     pub(crate) fn decode(payload: &[u8]) -> Option<Command> {
         if payload.len() < COMMAND_BYTES {
             return None;
@@ -80,27 +80,27 @@ impl Command {
     }
 }
 
-/// What applying an entry did.
+/// Result of applying an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// A no-op.
     Nothing,
     /// The membership changed.
     Membership,
-    /// The session is open now.
+    /// The session was opened.
     Opened(OpId),
-    /// An older or repeated open.
+    /// A stale or duplicate open request.
     OpenIgnored(OpId),
-    /// The key has this version now.
+    /// The key was written and now has this version.
     Written {
         op: OpId,
         stamp: u64,
         key: u8,
         version: u64,
     },
-    /// Written before.
+    /// The operation had already been applied.
     Duplicate(OpId),
-    /// Below the watermark or of a closed session: never applied.
+    /// The operation is below the watermark or belongs to a closed session, and is not applied.
     Unknown(OpId),
 }
 
@@ -108,9 +108,9 @@ pub(crate) enum Outcome {
 struct Session {
     incarnation: u64,
     boot: u64,
-    /// Removed with its member. The row stays, so that a straggler of the session finds it closed.
+    /// Set when the member is removed. The row is kept, so that a delayed operation finds the session closed.
     closed: bool,
-    /// Below it nothing is applied any more.
+    /// Watermark: operations with a lower counter are no longer applied.
     low: u64,
     /// Bit i: the counter `low + i` was applied.
     seen: u64,
@@ -121,10 +121,10 @@ struct Session {
 pub(crate) struct Machine {
     /// Last entry applied.
     pub(crate) applied: LogBase,
-    /// Hash over the checksums of all entries applied, one after the other: an entry applied twice,
-    /// left out or out of order shows for ever.
+    /// Running hash of the checksums of all applied entries. An entry that is duplicated, skipped or reordered changes
+    /// it permanently.
     pub(crate) digest: u64,
-    /// Version of each key: how many writes it has seen.
+    /// Version of each key, which is its number of writes.
     pub(crate) versions: [u64; KEYS_MAX],
     sessions: BTreeMap<u64, Session>,
     /// The membership at `applied`.
@@ -221,7 +221,7 @@ impl Machine {
         }
     }
 
-    /// The bytes of a snapshot. The membership travels in its header.
+    /// Encodes the state as snapshot data. The membership is stored in the snapshot header.
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(256);
         let id = self.applied.id;
@@ -252,7 +252,7 @@ impl Machine {
         Bytes::from(out)
     }
 
-    /// The reverse of [`Machine::encode`].
+    /// The inverse of [`Machine::encode`].
     pub(crate) fn decode(bytes: &[u8], configuration: &Configuration) -> Machine {
         let mut words = bytes
             .chunks_exact(8)
@@ -288,7 +288,7 @@ impl Machine {
     }
 }
 
-/// A membership as it stands in an entry. The core made it, so it decodes.
+/// Decodes the membership in an entry. The core encoded it, so decoding cannot fail.
 pub(crate) fn decode_configuration(payload: &[u8]) -> Configuration {
     Configuration::decode(payload).expect("a configuration entry holds a configuration")
 }

@@ -1,34 +1,34 @@
-//! The network between nodes: links that can be cut one way, and messages on their way.
+//! The simulated network: links that can be cut in one direction, and messages in flight.
 
 use raft::{Incarnation, Message};
 
 use super::dice::Dice;
 use super::plan::{NODES_MAX, Plan};
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope {
     pub(crate) from: usize,
     pub(crate) to: usize,
-    /// The member the sender means, by its membership and by whom it heard last; the handshake refuses
-    /// another one (R33). Empty: the sender does not care.
+    /// The incarnations of the intended recipient: the one in the sender's membership, and the one that last contacted
+    /// the sender. The handshake rejects any other (R33). If both are `None`, any incarnation is accepted.
     pub(crate) meant: [Option<Incarnation>; 2],
     pub(crate) message: Message,
 }
 
-/// Links and what is on them.
+/// The links and their messages in flight.
 #[derive(Debug, Default)]
 pub(crate) struct Network {
-    /// Bit `to` of `cut[from]`: nothing gets through in this direction.
+    /// If bit `to` of `cut[from]` is set, all messages in this direction are dropped.
     cut: [u8; NODES_MAX],
-    /// Newest arrival on each link, so that a link that keeps its order can.
+    /// Latest arrival time on each link, so that FIFO links can preserve the order.
     arrival: [[u64; NODES_MAX]; NODES_MAX],
     slots: Vec<Option<Envelope>>,
     free: Vec<u32>,
 }
 
 impl Network {
-    /// Puts a message on its way; the number names it until it is taken.
+    /// Stores a message in flight. Returns its slot, which is valid until the message is taken.
     pub(crate) fn put(&mut self, envelope: Envelope) -> u32 {
         match self.free.pop() {
             Some(slot) => {
@@ -48,7 +48,7 @@ impl Network {
         self.slots[slot as usize].take().expect("a message arrives once")
     }
 
-    /// When a message sent now arrives.
+    /// Returns the arrival time of a message that is sent now.
     pub(crate) fn arrival(
         &mut self,
         plan: &Plan,
@@ -77,7 +77,7 @@ impl Network {
         self.cut[from] |= 1 << to;
     }
 
-    /// Mends every link.
+    /// Restores all links.
     pub(crate) fn mend(&mut self) {
         self.cut = [0; NODES_MAX];
     }

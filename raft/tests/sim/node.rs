@@ -1,4 +1,4 @@
-//! One node: a disk that stays, and a process that comes and goes.
+//! A simulated node: a persistent disk, and a process that can crash and restart.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -17,27 +17,27 @@ use super::invariants::suspects_do_not_count::Grants;
 use super::machine::{Command, OpId, WINDOW};
 use super::plan::NODES_MAX;
 
-/// A node of the world.
+/// A simulated node.
 pub(crate) struct Node {
     pub(crate) id: NodeId,
     pub(crate) incarnation: Incarnation,
     pub(crate) uid: Uid,
     pub(crate) disk: Disk,
-    /// An earlier state of the whole folder: a backup.
+    /// A backup: an earlier copy of the entire data directory.
     pub(crate) copy: Option<Box<Disk>>,
-    /// What was committed when it became suspect: it counts again only with all of it. (What it loses while
-    /// it is suspect it had promised to nobody.)
+    /// The commit index when the node became suspect. It counts again only when it has all entries up to this index.
+    /// (Entries that it loses while suspect were never counted as acknowledged.)
     pub(crate) lost_at: Index,
     /// The running process; `None` while it is down.
     pub(crate) process: Option<Process>,
-    /// Rises at every start and end; events of an earlier life are dropped. No two lives of a world
-    /// have the same number.
+    /// Process generation, which increases at every start and stop. Events of an earlier generation are dropped. Unique
+    /// within a simulation.
     pub(crate) life: u64,
-    /// A start is on its way.
+    /// A restart is scheduled.
     pub(crate) starting: bool,
     /// Nothing reaches the process before this time (R36).
     pub(crate) paused_until: u64,
-    /// Syncs take twenty times as long until then (R25).
+    /// Until this time, syncs take twenty times as long (R25).
     pub(crate) slow_until: u64,
 }
 
@@ -50,27 +50,27 @@ pub(crate) struct Process {
     pub(crate) space: Space,
     pub(crate) memberships: Memberships,
     pub(crate) cursors: Cursors,
-    /// Last index the core gave out to be applied.
+    /// Last index that the core has emitted for applying.
     pub(crate) given: Index,
     pub(crate) apply_queue: VecDeque<raft::Entry>,
     pub(crate) apply_scheduled: bool,
     pub(crate) installing: Option<SnapshotMeta>,
     pub(crate) votes: Grants,
     pub(crate) pre_votes: Grants,
-    /// The term that a leader's order to start an election leads to.
+    /// The term that results from a leader's `TimeoutNow`.
     pub(crate) asked: Option<Term>,
-    /// Commit index when it became leader; `None` once its first own commit was checked.
+    /// Commit index when the node became the leader; `None` once its first commit was checked.
     pub(crate) commit_at_election: Option<Index>,
-    /// Index that is applied and not yet told to the core to compact.
+    /// Applied index at the last compaction request to the core.
     pub(crate) compacted: u64,
     pub(crate) proposer: Proposer,
     pub(crate) reads: Vec<PendingRead>,
     pub(crate) next_read: u64,
-    /// The incarnation heard last of each node id.
+    /// The most recently seen incarnation of each node ID.
     pub(crate) heard: [Option<Incarnation>; NODES_MAX + 1],
 }
 
-/// A reader that waits.
+/// A pending read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingRead {
     pub(crate) id: ReadId,
@@ -82,26 +82,26 @@ pub(crate) struct PendingRead {
 /// State of a proposer's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionState {
-    /// Not open yet; asked at this time.
+    /// Not open yet; the open request was sent at this time.
     Opening {
         asked_us: Option<u64>,
     },
     Open,
-    /// Closed by others: this boot can write no more.
+    /// Closed by another node. No more writes are possible in this boot.
     Closed,
 }
 
-/// A write that waits for its answer.
+/// A write that is waiting for its response.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingWrite {
     pub(crate) stamp: u64,
     pub(crate) payload: Bytes,
-    /// How often it was handed to the core.
+    /// Number of times that the write was proposed.
     pub(crate) sent: u32,
     pub(crate) sent_us: u64,
 }
 
-/// The part of the runtime that proposes for clients: sessions, operation ids, retries.
+/// The part of the runtime that proposes client writes. Manages sessions, operation IDs and retries.
 #[derive(Clone, Debug)]
 pub(crate) struct Proposer {
     /// Node, incarnation and boot of the session; the counter is the next free one.
@@ -135,7 +135,7 @@ impl Proposer {
         }
     }
 
-    /// A new write, unless the window is full.
+    /// Creates the proposal for a new write, unless the window is full.
     pub(crate) fn write(&mut self, stamp: u64, key: u8, bytes: usize, now: u64) -> Option<Proposal> {
         let first = self.pending.keys().next().copied().unwrap_or(self.next.counter);
         if self.next.counter >= first + WINDOW {
@@ -158,7 +158,7 @@ impl Proposer {
         })
     }
 
-    /// Writes that have waited since before `then`, to be sent again under their old ids.
+    /// Returns the writes that have been pending since before `then`, to be retried with their original IDs.
     pub(crate) fn retry(&mut self, then: u64, now: u64) -> Vec<Proposal> {
         let life = self.life;
         let late = self.pending.iter_mut().filter(|(_, write)| write.sent_us < then);
@@ -174,7 +174,7 @@ impl Proposer {
         .collect()
     }
 
-    /// The operation counter a proposal id stands for, if it is of this life.
+    /// The operation counter in a proposal ID, if the ID belongs to this process generation.
     pub(crate) fn counter_of(&self, id: ProposalId) -> Option<u64> {
         (id.0 >> 32 == self.life).then_some(id.0 & u64::from(u32::MAX))
     }
@@ -199,9 +199,8 @@ impl Node {
             .is_some_and(|process| process.role == RoleKind::Leader)
     }
 
-    /// Which member of an id a message is for: the one of the membership, and whoever was heard last
-    /// under it. (A node that lags may know only an earlier incarnation of the leader that feeds it; its
-    /// answers must get through all the same.)
+    /// The incarnations of `to` that may receive a message: the one in the membership, and the most recently seen one.
+    /// (A lagging node may know only an earlier incarnation of its leader, but its responses must still be delivered.)
     pub(crate) fn meant(&self, to: NodeId) -> [Option<Incarnation>; 2] {
         let Some(process) = &self.process else {
             return [None; 2];
@@ -216,12 +215,12 @@ impl Node {
         ]
     }
 
-    /// Neither suspect nor harmed without knowing it yet.
+    /// Returns whether the node is not suspect and has no undetected data loss.
     pub(crate) fn is_clean(&self) -> bool {
         self.disk.mark.suspicion.is_none() && !self.disk.damaged
     }
 
-    /// The member this node is.
+    /// This node as a member.
     pub(crate) fn member(&self) -> raft::Member {
         raft::Member {
             id: self.id,
@@ -230,8 +229,8 @@ impl Node {
         }
     }
 
-    /// Memberships this node may act on: the newest of its log (of its disk while it is down), and as long
-    /// as that one is not known to be committed, those it would fall back to.
+    /// Memberships that this node may act on: the newest in its log (on its disk while it is down) and, until that one
+    /// is known to be committed, those that it could fall back to.
     pub(crate) fn configurations(&self, committed: Index) -> Vec<raft::Configuration> {
         let mut known = match &self.process {
             Some(process) => process.memberships.all(),
@@ -248,7 +247,7 @@ impl Node {
     }
 }
 
-/// True for entries that carry a membership.
+/// Returns whether the entry contains a membership.
 pub(crate) fn is_configuration(entry: &raft::Entry) -> bool {
     entry.kind == EntryKind::Configuration
 }

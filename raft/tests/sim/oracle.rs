@@ -1,4 +1,4 @@
-//! What an observer who sees everything knows: the one history, who promised what, what clients were told.
+//! The global observer: tracks the history, the acknowledgements of each node, and the responses to clients.
 
 use super::invariants::Roll;
 use super::invariants::definite_refusals::DefiniteRefusals;
@@ -8,7 +8,7 @@ use super::invariants::linearizable_reads::Told;
 use super::invariants::log_matching::LogMatching;
 use super::invariants::state_machine_safety::History;
 
-/// State of the invariants that look at the whole cluster.
+/// State of the cluster-wide invariants.
 #[derive(Debug, Default)]
 pub(crate) struct Oracle {
     pub(crate) roll: Roll,

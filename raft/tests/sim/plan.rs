@@ -1,19 +1,18 @@
-//! Swarm testing: every seed draws its own sizes, limits, windows, thresholds and fault rates, many of
-//! them zero, so that rare combinations are not always drowned by the same mixture (Groce et al.,
-//! "Swarm testing", 2012).
+//! Swarm testing: every seed selects its own sizes, limits, windows, thresholds and fault rates, many of them zero, so
+//! that rare combinations are not masked by one fixed mix (Groce et al., "Swarm testing", 2012).
 
 use raft::{Config, Entry};
 
 use super::bug::SimBug;
 use super::dice::Dice;
 
-/// Milliseconds in the unit of virtual time, the microsecond.
+/// One millisecond in microseconds, the unit of virtual time.
 pub(crate) const MS: u64 = 1_000;
 
-/// Nodes of a world: voters and spares.
+/// Maximum number of nodes in a simulation, including spare nodes.
 pub(crate) const NODES_MAX: usize = 7;
 
-/// How likely each kind of fault is, relative to the others.
+/// Relative probability of each kind of fault.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FaultWeights {
     pub(crate) kill: u64,
@@ -31,7 +30,7 @@ pub(crate) struct FaultWeights {
     pub(crate) slow_disk: u64,
 }
 
-/// How likely each kind of client operation is.
+/// Relative probability of each kind of client operation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkWeights {
     pub(crate) write: u64,
@@ -40,10 +39,10 @@ pub(crate) struct WorkWeights {
     pub(crate) transfer: u64,
 }
 
-/// All that a seed decides before the world starts.
+/// All parameters that are derived from the seed before the simulation starts.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
-    /// Voters at the beginning: 1..=5, even numbers too (R37).
+    /// Initial number of voters: 1..=5, including even numbers (R37).
     pub(crate) voters: usize,
     /// Empty nodes that may be added.
     pub(crate) spares: usize,
@@ -52,48 +51,48 @@ pub(crate) struct Plan {
     pub(crate) tick_us: Vec<u64>,
     pub(crate) delay_min_us: u64,
     pub(crate) delay_max_us: u64,
-    /// A message now and then takes this many times longer.
+    /// Probability of a latency spike for a message, in parts per million.
     pub(crate) delay_spike_ppm: u32,
-    /// Links keep their order, as one stream per peer does; otherwise any order.
+    /// Whether links preserve message order, like one stream per peer. Otherwise messages may be reordered.
     pub(crate) fifo: bool,
     pub(crate) drop_ppm: u32,
     pub(crate) duplicate_ppm: u32,
-    /// A suspect that loses more becomes suspect anew.
+    /// Whether a suspect node that loses more data renews its suspicion.
     pub(crate) renews_suspicion: bool,
-    /// The transport refuses a peer of another incarnation than the one meant (R33). Without it the core
-    /// has to tell them apart alone.
+    /// Whether the transport rejects a peer with an unexpected incarnation (R33). Otherwise the core alone must
+    /// distinguish incarnations.
     pub(crate) handshake: bool,
-    /// Messages lack the fields that nodes of version 0.1 do not know.
+    /// Whether messages omit the fields that version 0.1 does not support.
     pub(crate) is_old: bool,
-    /// How often a sender is told that its message got lost.
+    /// Probability that a sender is notified of a lost message, in parts per million.
     pub(crate) unreachable_ppm: u32,
     pub(crate) sync_min_us: u64,
     pub(crate) sync_max_us: u64,
     pub(crate) sync_fail_ppm: u32,
-    /// Persists folded into one sync.
+    /// Maximum number of persists merged into one sync.
     pub(crate) fold_max: usize,
-    /// How often the mark is raised to the end after a sync.
+    /// Probability that the mark advances to the end of the log after a sync, in parts per million.
     pub(crate) mark_raise_ppm: u32,
     pub(crate) apply_max_us: u64,
-    /// Installing a snapshot takes at least 30 election timeouts, while writes go on.
+    /// Whether installing a snapshot takes at least 30 election timeouts, while writes continue.
     pub(crate) installs_long: bool,
-    /// Applied entries between two compactions; 0: never.
+    /// Number of applied entries between two compactions; 0 disables compaction.
     pub(crate) compact_every: u64,
     pub(crate) payload_max: usize,
     pub(crate) keys: u8,
     pub(crate) client_every_us: u64,
     pub(crate) work: WorkWeights,
-    /// Mean time between two faults; `None`: only what the network and disk rates do.
+    /// Mean time between two faults. With `None`, only the network and disk error rates apply.
     pub(crate) fault_every_us: Option<u64>,
     pub(crate) faults: FaultWeights,
-    /// Wipes and rots that one world may see, so that it also gets on with its work.
+    /// Maximum number of wipes and bit rot faults per simulation, so that the cluster also makes progress.
     pub(crate) damage_max: u32,
-    /// The bug that lives in the simulated storage, state machine or runtime, if any.
+    /// The bug injected into the simulated storage, state machine or runtime, if any.
     pub(crate) bug: Option<SimBug>,
 }
 
 impl Plan {
-    /// Draws the plan of a seed.
+    /// Generates the plan of a seed.
     pub(crate) fn draw(dice: &mut Dice, bug: Option<SimBug>) -> Plan {
         let voters = dice.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
         let spares = dice.size(0, 2);
@@ -165,9 +164,9 @@ impl Plan {
     }
 }
 
-/// Small limits, so that every window closes and opens again within a run.
+/// Generates small limits, so that every window fills up and reopens within a run.
 fn draw_config(dice: &mut Dice) -> Config {
-    // A membership of all nodes must fit.
+    // A membership of all nodes must fit into one entry.
     let entry_bytes_max = dice.size(450, 900);
     let minimum = 2 * (entry_bytes_max + Entry::OVERHEAD_BYTES);
     let heartbeat_ticks = dice.range(1, 4) as u32;

@@ -1,5 +1,5 @@
-//! Clients: writes with retries under their operation id, reads by read index from any node, membership
-//! changes, transfers.
+//! The client workload: writes that are retried with the same operation ID, read-index reads on any node, membership
+//! changes and leadership transfers.
 
 use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, ReadOutcome, RoleKind};
 
@@ -10,17 +10,17 @@ use super::node::{PendingRead, SessionState};
 use super::plan::MS;
 use super::world::World;
 
-/// A write is sent again when it got no answer for so long.
+/// Time after which a write without a response is retried.
 const RETRY_US: u64 = 150 * MS;
 
-/// Readers that may wait on one node; more would only slow the run.
+/// Maximum number of pending reads per node. More would only slow down the run.
 const READS_MAX: usize = 64;
 
-/// Proposal ids of membership changes and transfers: of no life.
+/// Proposal ID of membership changes and transfers. It belongs to no process generation.
 const OPERATOR: ProposalId = ProposalId(u64::MAX);
 
 impl World {
-    /// The next operation of some client.
+    /// Issues the next client operation.
     pub(crate) fn client_operation(&mut self) -> Checked {
         let at = self.dice.below(self.nodes.len() as u64) as usize;
         let work = self.plan.work.clone();
@@ -43,7 +43,7 @@ impl World {
 
     // ---- writes ------------------------------------------------------------------------------------
 
-    /// A write through this node, of a random key.
+    /// Writes a random key through this node.
     pub(crate) fn client_write(&mut self, at: usize) -> Checked {
         if !self.is_reachable(at) {
             return Ok(());
@@ -56,7 +56,7 @@ impl World {
         };
         match process.proposer.session {
             SessionState::Closed => {
-                // Its operator starts it again: a new boot may open a new session.
+                // The operator restarts the node, because a new boot can open a new session.
                 if self.dice.one_in(20) {
                     self.stop(at, false)
                 } else {
@@ -81,7 +81,7 @@ impl World {
         }
     }
 
-    /// Sends again what has waited for too long.
+    /// Retries writes that have timed out.
     pub(crate) fn retry_writes(&mut self, at: usize) -> Checked {
         let Some(then) = self.now.checked_sub(RETRY_US) else {
             return Ok(());
@@ -101,7 +101,7 @@ impl World {
         self.step(at, Input::Propose(proposals))
     }
 
-    /// The core has appended a proposal or refused it.
+    /// Handles a proposal that the core has appended or rejected.
     pub(crate) fn proposal_answered(&mut self, at: usize, outcome: ProposalOutcome) -> Checked {
         if outcome.result.is_ok() {
             return Ok(());
@@ -117,7 +117,7 @@ impl World {
         let Some(write) = process.proposer.pending.get(&counter) else {
             return Ok(());
         };
-        // Sent once: the refusal speaks of all there ever was, unless the network made copies.
+        // A rejection is only definite if the write was sent once and the network cannot have duplicated it.
         if write.sent > 1 || !give_up || self.plan.duplicate_ppm > 0 {
             return Ok(());
         }
@@ -128,7 +128,7 @@ impl World {
             .refused(stamp, self.oracle.once.took_effect(stamp))
     }
 
-    /// An entry was applied on this node: its own operations are answered.
+    /// Handles an entry applied on this node, and responds to the operations that this node proposed.
     pub(crate) fn operation_applied(&mut self, at: usize, index: Index, outcome: Outcome) -> Checked {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
@@ -175,7 +175,7 @@ impl World {
         self.oracle.once.answered(write.stamp)
     }
 
-    /// [`SimBug::SessionReused`]: the new boot writes on in the session of the first, from 0.
+    /// [`SimBug::SessionReused`]: the new boot reuses the session of the first boot, with the counter reset to 0.
     pub(crate) fn reuse_session(&mut self, at: usize) {
         if self.plan.bug != Some(SimBug::SessionReused) {
             return;
@@ -200,7 +200,7 @@ impl World {
         self.read(at, key, batch)
     }
 
-    /// Reads of one key on this node, asked together.
+    /// Issues a batch of reads of one key on this node.
     pub(crate) fn read(&mut self, at: usize, key: u8, batch: u64) -> Checked {
         if !self.is_reachable(at) {
             return Ok(());
@@ -227,7 +227,7 @@ impl World {
         self.step(at, Input::ReadIndex(ids))
     }
 
-    /// The core has an index for a reader, or none.
+    /// Handles the core's response to a read index request.
     pub(crate) fn read_answered(&mut self, at: usize, outcome: ReadOutcome) -> Checked {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
@@ -249,7 +249,7 @@ impl World {
         }
     }
 
-    /// Serves the readers whose index is applied.
+    /// Serves the reads whose read index has been applied.
     pub(crate) fn serve_reads(&mut self, at: usize) -> Checked {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
@@ -276,8 +276,8 @@ impl World {
 
     // ---- the operator ------------------------------------------------------------------------------
 
-    /// A membership change at the leader: first what a wiped node needs, else anything that keeps a
-    /// quorum of clean voters.
+    /// Requests a membership change from the leader: the one that a wiped node needs, or else a random one that keeps a
+    /// quorum of intact voters.
     pub(crate) fn operator_change(&mut self) -> Checked {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
@@ -291,7 +291,7 @@ impl World {
         self.step(leader, Input::Change { id: OPERATOR, change })
     }
 
-    /// Removes a member that was wiped; adds a node that is no member.
+    /// Returns a change that removes a wiped member, or adds a node that is not a member.
     pub(crate) fn needed_change(&mut self, leader: usize) -> Option<Change> {
         let process = self.nodes[leader].process.as_ref()?;
         let configuration = process.memberships.in_force()?.clone();
@@ -351,7 +351,7 @@ impl World {
         self.step(leader, Input::Transfer { id: OPERATOR, to })
     }
 
-    /// The member is one of our nodes as it is now, with nothing lost.
+    /// Returns whether the member is the current incarnation of a node and has lost no data.
     pub(crate) fn is_clean_member(&self, member: &raft::Member) -> bool {
         let node = &self.nodes[member.id.0 as usize - 1];
         node.incarnation == member.incarnation && node.is_clean() && node.disk.has_regained()

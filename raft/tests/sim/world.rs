@@ -21,7 +21,7 @@ use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;
 use super::plan::{MS, NODES_MAX, Plan};
 
-/// Something that is due. Events of a process carry its life.
+/// A scheduled event. Events of a process carry its generation (`life`).
 #[derive(Clone, Debug)]
 pub(crate) enum SimEvent {
     Tick {
@@ -51,7 +51,7 @@ pub(crate) enum SimEvent {
         node: usize,
         life: u64,
     },
-    /// A process that has seen a sync fail exits.
+    /// A process exits after a failed sync.
     Exit {
         node: usize,
         life: u64,
@@ -70,7 +70,7 @@ pub(crate) enum SimEvent {
 
 struct Scheduled {
     at: u64,
-    /// Order of scheduling: events of the same time happen in it.
+    /// Sequence number that orders events scheduled for the same time.
     order: u64,
     event: SimEvent,
 }
@@ -95,15 +95,15 @@ impl Ord for Scheduled {
     }
 }
 
-/// The bug switched on inside the core.
+/// The bug injected into the core.
 #[cfg(feature = "seeded-bugs")]
 pub(crate) type CoreBug = raft::Bug;
-/// Without the feature there is none to choose.
+/// Without the feature `seeded-bugs`, no bug can be injected into the core.
 #[cfg(not(feature = "seeded-bugs"))]
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CoreBug {}
 
-/// What a world is asked for beyond its seed.
+/// Options of a simulation besides its seed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Wish {
     pub(crate) sim_bug: Option<super::bug::SimBug>,
@@ -111,11 +111,11 @@ pub(crate) struct Wish {
     pub(crate) trace: bool,
 }
 
-/// A cluster.
+/// A simulated cluster.
 pub(crate) struct World {
     pub(crate) plan: Plan,
     pub(crate) dice: Dice,
-    /// µs since the beginning.
+    /// Virtual time since the start, in microseconds.
     pub(crate) now: u64,
     queue: BinaryHeap<Reverse<Scheduled>>,
     order: u64,
@@ -123,15 +123,15 @@ pub(crate) struct World {
     pub(crate) net: Network,
     pub(crate) oracle: Oracle,
     pub(crate) counters: Counters,
-    /// Faults are over; liveness is demanded.
+    /// Whether the faults have ended and liveness is required.
     pub(crate) healing: bool,
     pub(crate) trace: bool,
     lives: u64,
     incarnations: u64,
     pub(crate) stamps: u64,
-    /// Rots and wipes so far.
+    /// Number of bit rot faults and wipes so far.
     pub(crate) damages: u32,
-    /// No damage before this time: a change of membership may be under way.
+    /// No data loss is injected before this time, because a membership change may be in progress.
     pub(crate) changing_until: u64,
     /// Incarnations of wiped nodes that have become members.
     pub(crate) rejoined: std::collections::BTreeSet<u64>,
@@ -139,12 +139,12 @@ pub(crate) struct World {
     pub(crate) quiet: bool,
     /// Version of each key to be reached while healing.
     pub(crate) heal_goal: Option<[u64; KEYS_MAX]>,
-    /// Reads that had been served when those of the healing began.
+    /// Number of reads served before the reads of the healing phase started.
     pub(crate) heal_reads: Option<u64>,
 }
 
 impl World {
-    /// The world of a seed, with its first cluster started.
+    /// Creates the simulation for a seed and starts its initial cluster.
     pub(crate) fn new(seed: u64, wish: Wish) -> Result<World, super::invariants::Violation> {
         let mut dice = Dice::new(seed);
         let mut plan = Plan::draw(&mut dice, wish.sim_bug);
@@ -186,7 +186,7 @@ impl World {
         Ok(world)
     }
 
-    /// Entry 1 on every voter, empty folders on the spares.
+    /// Writes entry 1 on every voter. Spare nodes get empty data directories.
     fn found(&mut self) -> Checked {
         let total = self.plan.voters + self.plan.spares;
         for at in 0..total {
@@ -236,7 +236,7 @@ impl World {
 
     // ---- time --------------------------------------------------------------------------------------
 
-    /// Makes an event due after `delay` µs.
+    /// Schedules an event after `delay` microseconds.
     pub(crate) fn schedule(&mut self, delay: u64, event: SimEvent) {
         self.schedule_at(self.now + delay, event);
     }
@@ -250,7 +250,7 @@ impl World {
         }));
     }
 
-    /// The next event happens.
+    /// Processes the next event.
     pub(crate) fn advance(&mut self) -> Checked {
         let Reverse(scheduled) = self.queue.pop().expect("ticks and clients never end");
         self.now = scheduled.at;
@@ -286,7 +286,8 @@ impl World {
         }
     }
 
-    /// An event of one process: dropped when that process is gone, put off while it is paused.
+    /// Handles an event of one process. It is dropped if the process has exited, and postponed while the process is
+    /// paused.
     fn process_event(&mut self, event: SimEvent) -> Checked {
         let (node, life) = match &event {
             SimEvent::Tick { node, life }
@@ -369,7 +370,7 @@ impl World {
         self.step(to, Input::Message(envelope.message))
     }
 
-    /// A message does not arrive; the sender may be told.
+    /// Drops a message, and possibly notifies the sender.
     pub(crate) fn lose(&mut self, from: usize, to: usize) -> Checked {
         self.counters.dropped += 1;
         let told = self.nodes[from].is_up()
@@ -382,7 +383,7 @@ impl World {
         }
     }
 
-    /// Remembers what the candidate may count on.
+    /// Records the vote grants that are delivered to a candidate.
     fn note_grants(&mut self, to: usize, message: &raft::Message) {
         let sender = &message.sender;
         let uid = self.oracle.roll.uid(sender.id, sender.incarnation);
@@ -404,7 +405,7 @@ impl World {
 
     // ---- processes ---------------------------------------------------------------------------------
 
-    /// Starts a node on what its disk holds.
+    /// Starts a node from the contents of its disk.
     pub(crate) fn start(&mut self, at: usize) -> Checked {
         self.lives += 1;
         let life = self.lives;
@@ -482,7 +483,7 @@ impl World {
         self.drain(at)
     }
 
-    /// The process ends; with `power`, unsynced data goes with it. A start is scheduled.
+    /// Stops the process and schedules a restart. With `power`, unsynced data is lost.
     pub(crate) fn stop(&mut self, at: usize, power: bool) -> Checked {
         if self.nodes[at].is_up() {
             self.end_process(at, power);
@@ -519,19 +520,19 @@ impl World {
         }
     }
 
-    /// The process that leads in the highest term.
+    /// The leader with the highest term.
     pub(crate) fn leader(&self) -> Option<usize> {
         let leaders = (0..self.nodes.len()).filter(|at| self.nodes[*at].leads());
         leaders.max_by_key(|at| self.nodes[*at].process.as_ref().map(|process| process.term))
     }
 
-    /// One line of the trace.
+    /// Prints one line of the trace.
     pub(crate) fn say(&self, line: &str) {
         eprintln!("{:>10} {:>6} {line}", self.now, self.counters.steps);
     }
 }
 
-/// Configuration entry 1, as the founder writes it.
+/// Configuration entry 1, as written by the bootstrap node.
 pub(crate) fn founding_entry(configuration: &Configuration) -> Entry {
     let id = EntryId {
         term: Term(1),

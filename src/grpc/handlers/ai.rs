@@ -1,7 +1,7 @@
 //! The AI registry over gRPC: MCP servers, agents and prompts.
 //!
-//! Clients ask again every ten seconds for what they subscribe to, so nothing is pushed. Addresses that they register are
-//! instances of their connection, and end with it.
+//! Clients poll their subscriptions every ten seconds, so nothing is pushed. Endpoints that they register are instances
+//! of their connection and are removed when it closes.
 
 use std::borrow::Cow;
 
@@ -38,7 +38,7 @@ pub(super) const ROWS: &[Row] = rows! {
     QueryPromptRequest => QueryPromptResponse: query_prompt;
 };
 
-/// Maximum number of addresses in a batch.
+/// Maximum number of endpoints in a batch.
 const ENDPOINTS_MAX: usize = 1_000;
 
 fn given<'t>(text: &'t Option<Text<'_>>) -> Option<&'t str> {
@@ -54,7 +54,7 @@ fn named<'t>(parameter: &str, text: &'t str) -> Result<&'t str, Failure> {
     }
 }
 
-/// JSON of the service layer as a field of an answer.
+/// Wraps JSON from the service layer as a response field.
 fn json(text: String) -> Result<Json<'static>, Failure> {
     let value = RawValue::from_string(text);
     let value = value.map_err(|error| engine::error::Error::Internal(error.to_string()))?;
@@ -70,7 +70,7 @@ fn object(parameter: &'static str, json: &Json<'_>) -> Result<Object, Failure> {
     Ok(ai::object(parameter, value.get())?)
 }
 
-/// A lagging node would answer "not found" for what it has missed.
+/// A lagging node would return "not found" for resources that it has not replicated yet.
 async fn ready_to_read(call: &Call) -> Result<(), Failure> {
     call.services().ai.wait_until_ready().await?;
     Ok(call.services().cluster.readiness.check_not_lagging()?)
@@ -146,7 +146,7 @@ async fn release_mcp<'a>(
     })
 }
 
-/// What a client wants with an address.
+/// The operation that a client requests for an endpoint.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wish {
     Register,
@@ -181,7 +181,7 @@ async fn mcp_endpoint<'a>(
         metadata.into_iter().collect(),
     )?;
     if (wish, version) == (Wish::Deregister, None) {
-        // Clients name no version when they leave. The latest one may be another than when they came.
+        // Clients send no version when they deregister, and the latest version may have changed since they registered.
         let client = &Connected::of(call)?.client;
         let registered = client.registered();
         for service in call.services().ai.mcp.services(&namespace, name)? {
@@ -275,7 +275,7 @@ async fn release_agent<'a>(
     Ok(ReleaseAgentCardResponse::ok())
 }
 
-/// Version and instance of an address.
+/// Version and instance of an agent endpoint.
 fn agent_instance(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
     let missing =
         |name: &str| Failure::parameter(format!("parameter `endpoint.{name}` can't be empty or null"));

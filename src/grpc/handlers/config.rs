@@ -30,8 +30,8 @@ const ROWS: &[Row] = rows! {
     ConfigRemoveRequest => ConfigRemoveResponse: remove;
 };
 
-/// Answers that borrow from data read by the handler, which live no longer than the handler. So a small content is
-/// copied only once, into the frame.
+/// Handlers whose responses borrow from data that lives only as long as the handler, so that small content is copied
+/// only once, into the frame.
 const BORROWING: &[Row] = &[Row {
     name: ConfigQueryRequest::TYPE,
     run: query,
@@ -58,7 +58,7 @@ fn query(call: Call) -> BoxFuture<'static, EncodedAnswer> {
     })
 }
 
-/// The answer with a config. A large content is encoded once for all its readers.
+/// The response with a config's content. Large content is encoded once for all clients.
 async fn with_content(call: &Call, reading: &Reading, request: &ConfigQueryRequest<'_>) -> EncodedAnswer {
     let (answer, id) = (found(reading), request.request_id.clone());
     if given(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
@@ -99,7 +99,7 @@ async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Re
     Ok(reading)
 }
 
-/// The client's properties that the rules of variants refer to.
+/// The client properties that gray rules match against.
 fn client(call: &Call) -> Client<'_> {
     Client {
         ip: &call.client.setup.client_ip,
@@ -117,7 +117,7 @@ fn client_tag(call: &Call) -> Option<&str> {
 
 const TAG_HEADER: &str = "Vipserver-Tag";
 
-/// The answer without the content.
+/// The response without the content.
 fn found(reading: &Reading) -> ConfigQueryResponse<'_> {
     match reading {
         Reading::Formal(entry) => formal(entry),
@@ -132,7 +132,7 @@ fn found(reading: &Reading) -> ConfigQueryResponse<'_> {
     }
 }
 
-/// Clients from 3.3 on send the MD5 of their copy. If it is current, the content is left out of the answer, and the
+/// Clients since 3.3 send the MD5 of their copy. If it is current, the content is omitted from the response, and the
 /// client combines the remaining fields with its copy.
 fn not_modified(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
@@ -171,8 +171,8 @@ fn digits(md5: &Md5Hex) -> Text<'_> {
     md5.as_str().into()
 }
 
-/// The content as text. A content that is not UTF-8 (imported, or caused by a bug) gives an error instead of a damaged
-/// text.
+/// The content as a string. Content that is not UTF-8 (imported, or caused by a bug) results in an error instead of a
+/// corrupted string.
 fn text<'a>(key: &ConfigKey, content: &'a [u8]) -> Result<Text<'a>, Failure> {
     let text = std::str::from_utf8(content);
     let text = text.map_err(|_| Error::Internal(format!("the content of {key} is not valid UTF-8")))?;

@@ -26,12 +26,12 @@ use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchRe
 use domain::access::Visible;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
-/// Time limit for an acknowledgement; after it, the push counts as lost (nacos-protocol.md, "Pushes").
+/// Timeout for an acknowledgement. When it expires, the push counts as lost (nacos-protocol.md, "Pushes").
 const ACK_WITHIN: Duration = Duration::from_secs(3);
 
-/// The limit of patterns is reached, and this one is not watched.
+/// Error code: the pattern limit is reached, and this pattern is not watched.
 const TOO_MANY_PATTERNS: i32 = 50_310;
-/// There are too many matches, and the client is not notified of the remaining ones.
+/// Error code: there are too many matches, and the client is not notified of the remaining ones.
 const TOO_MANY_MATCHES: i32 = 50_311;
 
 pub(super) const ROWS: &[Row] = rows! {
@@ -66,7 +66,7 @@ async fn watch_services<'a>(
     watch::<ServiceKey, _>(call, asked).await
 }
 
-/// The fields of a request, for either kind of names.
+/// The fields of a fuzzy watch request, for configs or services.
 struct PatternRequest<'r, 'a> {
     pattern: &'r str,
     kind: &'r str,
@@ -107,7 +107,7 @@ async fn watch<'a, K: Wording, R: Response<'a>>(
     Ok(R::failed(code, message))
 }
 
-/// Applies the client's present permissions to the names that it is told of.
+/// Applies the client's current permissions to the names that it is notified of.
 pub(super) fn review(client: &Client, rights: &Rights<'_>) -> Reviewed {
     let partial = review_of::<ConfigKey>(client, rights) + review_of::<ServiceKey>(client, rights);
     Reviewed {
@@ -136,7 +136,7 @@ fn visible<K: Wording>(text: &str, rights: &Rights<'_>) -> Visible {
     }
 }
 
-/// Returns whether the client watches patterns of configs, and of services, of which it may read no match.
+/// Returns whether the client watches a config pattern, and a service pattern, for which it may read no match.
 pub(super) fn has_forbidden(client: &Client, check: &mut Check<'_>) -> (bool, bool) {
     (
         has_forbidden_of::<ConfigKey>(client, check),
@@ -159,8 +159,8 @@ struct Watching<K: Wording> {
 }
 
 impl<K: Wording> Watching<K> {
-    /// The state of the client. If this is its first pattern, the state is created and the task for notifications
-    /// started. `None` if the client is gone.
+    /// The client's fuzzy watch state. On its first pattern, creates the state and starts the notification task. `None`
+    /// if the client is unregistered.
     fn of(call: &Call) -> Option<Arc<Watching<K>>> {
         let client = &call.client;
         client.extension(|| {

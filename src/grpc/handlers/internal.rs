@@ -11,13 +11,13 @@ pub(super) const ROWS: &[Row] = rows! {
     HealthCheckRequest => HealthCheckResponse: health_check;
 };
 
-/// Only registered clients reach this handler, and any request counts as a sign of life.
+/// Only registered clients reach this handler, and any request counts as proof of liveness.
 async fn health_check<'a>(
     call: &Call,
     _: HealthCheckRequest<'_>,
 ) -> Result<HealthCheckResponse<'a>, Failure> {
-    // Clients of the registry may stay on a lagging node: it serves their instances, and the Python SDK is slow to register
-    // them again.
+    // Naming clients may stay on a lagging node: it serves their instances, and the Python SDK is slow to re-register
+    // them.
     if let Err(lagging) = call.check_not_evacuated()
         && call.client.find_extension::<naming::Connected>().is_none()
     {

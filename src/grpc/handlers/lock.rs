@@ -1,4 +1,4 @@
-//! Distributed locks over gRPC, of Nacos 3.0 and 3.3.
+//! Distributed locks over gRPC, as in Nacos 3.0 and 3.3.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ async fn operate<'a>(
 ) -> Result<LockOperationResponse<'a>, Failure> {
     let edit = edit(call, &request)?;
     let is_renewal = matches!(edit, Edit::Renew { .. } | Edit::Leave { .. });
-    // The locks of a connection end with it, unless their owner has an id that outlives the connection.
+    // A connection's locks are released when it closes, unless their owner has an ID that outlives the connection.
     let kept = call.client.extension(|| ConnectionLocks {
         id: Arc::clone(&call.client.id),
         services: Arc::clone(call.services()),
@@ -173,7 +173,7 @@ pub(in crate::grpc) async fn notify(gateway: Arc<Gateway>) {
                 ..Resource::all(access::Kind::Lock, "")
             };
             if !Rights::of(gateway.access(), &client).permit(&Needs::Resource(resource, Action::Write)) {
-                // The lock is offered to the next client when this one does not take it.
+                // The lock is offered to the next client if this one does not acquire it.
                 continue;
             }
             let pushed = client.push_unacknowledged(|id| LockNotificationRequest {

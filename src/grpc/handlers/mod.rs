@@ -1,4 +1,4 @@
-//! Handlers for the types of requests. They only parse the request, call a service and encode the answer.
+//! Handlers for each request type. They only parse the request, call a service and encode the response.
 
 mod ai;
 mod config;
@@ -57,15 +57,15 @@ pub(super) fn parting(client: &Client) {
     config::part(client);
 }
 
-/// Withholds configs, services and names that the client may not read, and tells it again of those that it may.
+/// Withholds configs, services and names that the client may not read, and resumes pushes for those that it may.
 pub(super) fn review(client: &Client, gateway: &Gateway, rights: &Rights<'_>) -> Reviewed {
     config::end_forbidden(client, gateway, rights)
         + naming::review(client, rights)
         + fuzzy::review(client, rights)
 }
 
-/// Types of the requests that created the client's current listens, subscriptions, watches and instances, and that
-/// would be refused with its present permissions. Nothing is ended.
+/// Returns the types of the requests that created the client's current listeners, subscriptions, watches and instances,
+/// and that would be denied under its current permissions. Cancels nothing.
 pub(super) fn forbidden(client: &Client, check: &mut Check<'_>) -> Vec<&'static str> {
     let (watches_configs, watches_services) = fuzzy::has_forbidden(client, check);
     let found = [

@@ -24,7 +24,7 @@ use domain::access::{Action, Kind, Resource};
 use domain::model::{Endpoint, PageRequest, ServiceKey};
 use domain::naming::Instance;
 
-/// Name of the field that contains the service in answers and pushes.
+/// Name of the field that contains the service in responses and pushes.
 const SERVICE_INFO: &str = "serviceInfo";
 /// Maximum number of services on a page.
 const PAGE_MAX: i32 = 500;
@@ -45,7 +45,7 @@ pub(super) fn connected(client: &Client, gateway: &Gateway) {
     }
 }
 
-/// Withholds services that the client may not read, and pushes those again that it may.
+/// Withholds services that the client may not read, and resumes pushes for those that it may.
 pub(super) fn review(client: &Client, rights: &Rights<'_>) -> Reviewed {
     let Some(connected) = client.find_extension::<Connected>() else {
         return Reviewed::default();
@@ -54,7 +54,7 @@ pub(super) fn review(client: &Client, rights: &Rights<'_>) -> Reviewed {
     connected.client.review(&mut may_read)
 }
 
-/// The permission to be told of a service.
+/// The permission required to receive pushes of a service.
 fn read(service: &ServiceKey) -> Needs<'_> {
     Needs::Resource(Resource::service(service), Action::Read)
 }
@@ -125,7 +125,7 @@ async fn batch<'a>(
     })
 }
 
-/// Registers or deregisters a persistent instance, which exists until somebody deregisters it.
+/// Registers or deregisters a persistent instance, which exists until it is explicitly deregistered.
 async fn persistent<'a>(
     call: &'a Call,
     request: PersistentInstanceRequest<'a>,
@@ -187,8 +187,8 @@ async fn list<'a>(
     })
 }
 
-/// Fails while this node does not know all instances yet. Clients would take an incomplete list as the truth and forget
-/// the other instances; after an error they ask again. If only the log is missing, this waits for a moment.
+/// Fails while this node does not have all instances yet. Clients would treat an incomplete list as authoritative and
+/// drop the other instances, whereas they retry after an error. If only the log is missing, waits briefly.
 pub(super) async fn ready(call: &Call) -> Result<(), Failure> {
     ready_when(call, |services| services.naming.registry.is_ready()).await
 }
@@ -215,7 +215,7 @@ async fn ready_when(
     is_ready(services).map_err(|_| Failure::starting())
 }
 
-/// The service that a request names.
+/// Parses the service key of a request.
 pub(in crate::grpc) fn service(namespace: &str, group: &str, name: &str) -> Result<ServiceKey, Failure> {
     let name = ServiceName {
         namespace: Some(namespace),

@@ -78,7 +78,7 @@ async fn a_connection_without_setup_is_told_so() {
     let begun = Instant::now();
     assert_eq!(client.health().await.codes(), (301, 301));
     assert_eq!(begun.elapsed(), Duration::ZERO);
-    // The Python SDK only registers again if the code is not one from 300 to 399.
+    // The Python SDK only registers again if the code is outside 300 to 399.
     let agent = (
         "user-agent",
         "grpc-python-asyncio/1.71.0 grpc-c/46.0.0 (linux; chttp2)",
@@ -194,7 +194,7 @@ async fn a_silent_client_is_asked_and_stays_if_it_answers_anything() {
     stream.acknowledge(&ask, "WhateverResponse", 200).await;
     sleep(Duration::from_secs(15)).await;
     assert!(!ours.is_gone());
-    // This time the client does not answer.
+    // This time the client does not respond.
     let begun = Instant::now();
     assert!(stream.next().await.is_some());
     assert!(stream.next().await.is_none(), "its stream is ended");
@@ -255,7 +255,7 @@ async fn clients_are_asked_to_move_a_few_at_a_time_and_the_newest_first() {
     assert!(json(&push).get("serverIp").is_none(), "no recommendation");
 }
 
-/// The stream ends at once, so that the client switches to another node. Pending requests are still answered.
+/// The stream ends immediately, so that the client switches to another node. Pending requests still get a response.
 #[tokio::test(start_paused = true)]
 async fn a_node_that_stops_sends_its_clients_away_and_answers_what_it_has_begun() {
     let port = Port::open();
@@ -271,7 +271,7 @@ async fn a_node_that_stops_sends_its_clients_away_and_answers_what_it_has_begun(
     assert_eq!(answer.codes(), (200, 0));
     assert!(port.clients.drained(Duration::from_secs(1)).await);
     client.closed().await;
-    // New clients are refused and get the reason.
+    // New clients are rejected with the reason.
     let mut late = port.client().await;
     let Outcome::Status(status, why) = late.health().await else {
         panic!("it is served");
@@ -282,7 +282,7 @@ async fn a_node_that_stops_sends_its_clients_away_and_answers_what_it_has_begun(
     assert!(port.network.drained(Duration::from_secs(20)).await);
 }
 
-/// Without special treatment, such a stream would delay the stop until the time limit, because there is no registered
+/// Without special handling, such a stream would delay shutdown until the timeout, because there is no registered
 /// client whose stream could be ended.
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_never_said_whose_it_is_holds_up_no_stop() {

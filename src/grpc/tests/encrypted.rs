@@ -1,5 +1,5 @@
-//! TLS and plain connections on the same port, tested over real sockets and in real time, without waiting for time
-//! limits.
+//! TLS and plaintext connections on the same port, tested over real sockets and in real time, without waiting for
+//! timeouts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ fn fixture(name: &str) -> std::path::PathBuf {
         .join(name)
 }
 
-/// Copies certificate and key of a fixture to the place where the server reads them.
+/// Copies the certificate and key of a fixture to the paths that the server reads.
 fn install(files: &Files, name: &str) {
     std::fs::copy(fixture(&format!("{name}.cert.pem")), &files.certificates).expect("a copy");
     std::fs::copy(fixture(&format!("{name}.key.pem")), &files.key).expect("a copy");
@@ -123,7 +123,7 @@ async fn tls_and_clear_text_share_the_port_and_a_new_certificate_needs_no_restar
     assert_eq!(clear.health().await.codes(), (200, 0));
 }
 
-/// A request without TLS is refused with a reason for the client's log, and the connection is closed. (Peers without
+/// A request without TLS is rejected with a reason for the client's log, and the connection is closed. (Peers without
 /// TLS are accepted, see `listener::tests`.)
 #[tokio::test]
 async fn where_tls_is_required_clear_text_is_refused() {

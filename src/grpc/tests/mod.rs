@@ -1,5 +1,5 @@
 //! Tests of the gRPC port with in-memory clients and virtual time. Without sockets, time only advances when all tasks
-//! wait, so a test that waits 300 seconds finishes at once.
+//! are idle, so a test that waits 300 seconds finishes immediately.
 
 mod connecting;
 mod encrypted;

@@ -20,7 +20,8 @@ async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
     client.push(ACK, message).await
 }
 
-/// The Go SDK answers config pushes with the type used for naming pushes, and with `success` false besides code 200.
+/// The Go SDK acknowledges config pushes with the type used for naming pushes, and with `success` false despite code
+/// 200.
 #[tokio::test(start_paused = true)]
 async fn an_answer_belongs_to_the_push_whose_id_it_has_whatever_its_type() {
     let port = Port::open();
@@ -72,7 +73,7 @@ async fn an_answer_without_result_is_a_failure_and_no_answer_is_late() {
     assert_eq!((pushes.sent.load(Relaxed), pushes.late.load(Relaxed)), (2, 1));
 }
 
-/// Besides the usual time, the client has one second for each 32 KiB after everything was sent.
+/// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_still_reads_a_large_push_is_not_late() {
     const MANY: usize = 3 << 20;
@@ -118,8 +119,8 @@ async fn whoever_waits_for_a_client_that_goes_is_told() {
     assert_eq!(notify(&ours, "a").await, Err(PushError::Gone));
 }
 
-/// One client never reads from its socket. It gets fewer and fewer messages, uses a limited amount of memory, delays no
-/// other client, and is disconnected in the end.
+/// One client never reads from its socket. It receives fewer and fewer messages, uses bounded memory, delays no other
+/// client, and is eventually disconnected.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_never_reads_holds_nobody_up() {
     let port = Port::open();
@@ -129,8 +130,8 @@ async fn a_client_that_never_reads_holds_nobody_up() {
     let driver = stuck_client.driver;
     driver.abort();
     drop(driver.await);
-    // Aborting the task would close the connection, which is covered by another test. This one needs an open connection
-    // that nobody reads.
+    // Aborting the task would close the connection, which another test covers. This test needs an open connection that
+    // is never read.
     let wire = port.wire();
     let mut builder = h2::client::Builder::new();
     builder
@@ -176,7 +177,7 @@ async fn a_client_that_never_reads_holds_nobody_up() {
         stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     });
     assert_eq!((pushed, begun.elapsed()), (Ok(()), Duration::ZERO));
-    // The client is disconnected after it could not even be asked whether it is alive.
+    // The client is disconnected after even the liveness probe could not be sent.
     let begun = Instant::now();
     while !mute.is_gone() {
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -185,7 +186,7 @@ async fn a_client_that_never_reads_holds_nobody_up() {
     drop((connection, mute_stream.out.send_data(bytes::Bytes::new(), true)));
 }
 
-/// The window of the stream is small, but the socket has room. Messages that do not fit wait and are sent in order.
+/// The stream's window is small, but the socket has free space. Messages that do not fit are queued and sent in order.
 #[tokio::test(start_paused = true)]
 async fn a_small_window_delays_pushes_and_keeps_their_order() {
     let port = Port::open();

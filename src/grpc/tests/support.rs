@@ -89,7 +89,7 @@ impl Port {
         (port, address)
     }
 
-    /// The client side of a new connection. Each connection has another client port.
+    /// The client side of a new connection. Each connection has a different client port.
     pub(super) fn wire(&self) -> tokio::io::DuplexStream {
         static PORT: AtomicU64 = AtomicU64::new(1);
         let port = 10_000 + (PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
@@ -122,7 +122,7 @@ async fn health<'a>(_: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckRe
     Ok(HealthCheckResponse::ok())
 }
 
-/// Returns as many bytes as the name of the config says. Panics if the name is not a number.
+/// Returns as many bytes as the Data ID specifies. Panics if the Data ID is not a number.
 async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
     let bytes = request.data_id.parse().expect("a panic on purpose");
     Ok(ConfigQueryResponse {
@@ -137,7 +137,7 @@ async fn publish<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigP
     Ok(ConfigPublishResponse::ok())
 }
 
-/// Fails in the way given by the name.
+/// Fails in the way that the Data ID specifies.
 async fn remove<'a>(
     _: &'a Call,
     request: ConfigRemoveRequest<'a>,

@@ -203,8 +203,8 @@ async fn a_request_that_does_not_end_is_ended() {
     assert_eq!(begun.elapsed(), Duration::from_secs(30));
 }
 
-/// Rapid reset: requests that are cancelled at once. The connection may be closed because of it, but other connections
-/// are not affected and no task remains.
+/// Rapid reset: requests that are cancelled immediately. The connection may be closed as a result, but other
+/// connections are not affected and no task leaks.
 #[tokio::test(start_paused = true)]
 async fn ten_thousand_resets_are_nothing_to_others() {
     let port = Port::open();
@@ -255,7 +255,7 @@ async fn nonsense_on_the_stream_is_ignored_or_ends_it_and_is_no_business_of_othe
     stream.raw(framed(b"\xff\xff", false)).await.unwrap();
     assert_eq!(client.health().await.codes(), (200, 0));
     assert!(!ours.is_gone());
-    // This message is longer than any valid one, so the stream cannot be read any further.
+    // This message is longer than any valid one, so the rest of the stream cannot be read.
     stream
         .raw(Bytes::from_static(b"\x00\x7f\xff\xff\xff"))
         .await
@@ -321,7 +321,7 @@ async fn a_message_that_does_not_end_on_a_stream_is_counted_and_ended() {
     let mut stream = client.stream().await;
     let begun = Instant::now();
     let (first, second) = halves(1 << 19);
-    // The message arrives slowly, but within the time limit.
+    // The message arrives slowly, but before the timeout.
     for _ in 0..2 {
         stream.raw(first.clone()).await.unwrap();
         tokio::time::sleep(Duration::from_secs(20)).await;

@@ -1,5 +1,5 @@
-//! `/v3/console/rnacos/access`: functions that Nacos does not have. Requests that would be rejected if logins were
-//! required, the switch that requires logins, API tokens, permissions of a user, and recent logins.
+//! `/v3/console/rnacos/access`: extensions that Nacos does not have. They cover requests that would be rejected if
+//! authentication were required, the switch that requires it, API tokens, a user's permissions, and recent logins.
 
 use std::sync::Arc;
 
@@ -25,13 +25,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective;
 };
 
-/// Logins cannot be required while a request of an application without one was seen within this time, ms.
+/// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
+/// milliseconds.
 const OBSERVED_MS: i64 = 6 * 3_600 * 1_000;
 
 /// Default validity of an API token, in days.
 const TOKEN_DAYS: u32 = 90;
 
-/// Requests on all nodes that would be rejected if logins were required.
+/// Requests on all nodes that would be rejected if authentication were required.
 fn observed(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move {
@@ -59,14 +60,14 @@ fn is_required(call: Call<'_>) -> Result<Answer> {
     call.reply(required_now(&call))
 }
 
-/// Whether applications need a login, and whether the settings of this node decide it.
+/// Whether applications must authenticate, and whether this node's settings determine that.
 fn required_now(call: &Call<'_>) -> Value {
     let access = &call.services.access;
     json!({"required": access.guards(Area::Applications), "setByEnvironment": access.logins_are_set()})
 }
 
-/// Sets on all nodes whether applications need a login. Without `force=true`, this is refused while requests would be
-/// rejected.
+/// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
+/// that would be rejected.
 fn require(call: Call<'_>) -> Result<Answer> {
     let wanted = call.params.flag("required")?.ok_or(Error::missing("required"))?;
     let force = call.params.flag("force")?.unwrap_or(false);
@@ -106,7 +107,7 @@ fn tokens(call: Call<'_>) -> Result<Answer> {
     call.reply(call.services.access.accounts.api_tokens())
 }
 
-/// Creates a token. Its text is only contained in this answer and cannot be read again.
+/// Creates a token. Its value is returned only in this response and cannot be retrieved later.
 fn create_token(call: Call<'_>) -> Result<Answer> {
     let (name, role) = (
         call.params.required("name")?.to_owned(),

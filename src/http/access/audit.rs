@@ -29,7 +29,7 @@ fn search(call: Call<'_>) -> Result<Answer> {
     call.reply_searching(move |services| services.access.audit(&wanted, below, size))
 }
 
-/// The number below which a page begins, and its size.
+/// Parses the page cursor (an exclusive upper bound for row numbers) and the page size.
 fn page(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
     let size = params.number("pageSize", "long")?.unwrap_or(PAGE_SIZE);
     let size = usize::try_from(size.clamp(1, PAGE_SIZE_MAX)).unwrap_or(1);

@@ -1,6 +1,6 @@
-//! `/v3/auth/oidc`: people who log in at the identity provider of the company, with their browser.
+//! `/v3/auth/oidc`: browser login through an external identity provider (SSO).
 //!
-//! All answers lead the browser on, and none shows anything: the login page has the words.
+//! All responses are redirects without content; the login page displays the messages.
 
 use std::sync::Arc;
 
@@ -23,15 +23,15 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/rnacos/p/login"        Open Nothing Plain arrive;
 };
 
-/// The way from the routes of this page to the console, which is served below any prefix.
+/// Relative path from these routes to the console, which may be served under any prefix.
 const CONSOLE: &str = "../../../";
 
-/// Sends the browser to the provider. `page` is the page of the console to return to.
+/// Redirects the browser to the provider. `page` is the console page to return to.
 fn depart(call: Call<'_>) -> Result<Answer> {
     let callback = callback(&call)?;
     let page = call.params.get("page").unwrap_or("/").to_owned();
     if call.params.get("here").is_none() {
-        // The provider sends everybody back to this address, and the cookie must be known there.
+        // The provider always redirects back to this address, so the cookie must be set for it.
         let own = CALLBACKS.iter().find_map(|path| callback.strip_suffix(path));
         let page: String = form_urlencoded::byte_serialize(page.as_bytes()).collect();
         let there = format!(
@@ -55,7 +55,7 @@ fn depart(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// The browser comes back.
+/// Handles the callback from the provider.
 fn arrive(call: Call<'_>) -> Result<Answer> {
     let is_secure = callback(&call)?.starts_with("https");
     let console = if call.route.path == CALLBACKS[1] {
@@ -88,7 +88,7 @@ fn arrive(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// Sends the browser to the page of the provider that ends the login there.
+/// Redirects the browser to the provider's logout page.
 fn leave(call: Call<'_>) -> Result<Answer> {
     callback(&call)?;
     let services = Arc::clone(call.services);
@@ -101,13 +101,13 @@ fn leave(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// The address to which the provider sends people back.
+/// The redirect URI to which the provider sends users back.
 fn callback<'c>(call: &Call<'c>) -> Result<&'c str> {
     let callback = call.services.access.provider_callback();
     callback.ok_or_else(|| Error::NotFound("no identity provider is configured".to_owned()))
 }
 
-/// The login page, with a word for what has happened.
+/// The URL of the login page, with a code for the outcome.
 fn login_page(console: &str, code: &str) -> String {
     format!("{console}#/?login={code}")
 }
@@ -118,7 +118,7 @@ fn leads_to(address: &str) -> Result<Reply> {
     let headers = reply.headers_mut();
     headers.insert(LOCATION, location);
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    // The code of the provider is in the address.
+    // The URL contains the provider's authorization code.
     headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     Ok(reply)
 }

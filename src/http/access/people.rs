@@ -1,4 +1,4 @@
-//! `/v3/console/rnacos/access/users`: where users log in, accounts of the company, and locks.
+//! `/v3/console/rnacos/access/users`: users' login sources, external accounts, and account locks.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Put    "/v3/console/rnacos/access/users/link"      Users Leader  V3 link;
 };
 
-/// A page of users: where each one logs in, the roles, the last login. `username` is a part of the name.
+/// A page of users, each with login source, roles and last login. `username` filters by substring.
 fn users(call: Call<'_>) -> Result<Answer> {
     let page = page(&call.params, None)?;
     let user = call.params.get("username").unwrap_or_default().to_owned();
@@ -40,7 +40,7 @@ fn users(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Gives the role `ROLE_ADMIN` to the user `username`.
+/// Assigns the role `ROLE_ADMIN` to the user `username`.
 fn make_administrator(call: Call<'_>) -> Result<Answer> {
     let user = call.params.required("username")?.to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -50,7 +50,7 @@ fn make_administrator(call: Call<'_>) -> Result<Answer> {
     )
 }
 
-/// Locks a user (`locked=true`), or unlocks it.
+/// Locks (`locked=true`) or unlocks a user.
 fn lock(call: Call<'_>) -> Result<Answer> {
     let user = call.params.required("username")?.to_owned();
     let locked = call.params.flag("locked")?.ok_or(Error::missing("locked"))?;
@@ -64,7 +64,7 @@ fn lock(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Accounts of the company that cannot log in, because another user has their name.
+/// External accounts that cannot log in because another user has the same name.
 fn strangers(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move {
@@ -76,7 +76,7 @@ fn strangers(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Lets a user log in with an account of the company, named by `source` and `id`, in place of the password.
+/// Links a user to the external account given by `source` and `id`, which replaces the password.
 fn link(call: Call<'_>) -> Result<Answer> {
     let user = call.params.required("username")?.to_owned();
     let account = Account {

@@ -1,5 +1,5 @@
-//! `/v3/client/ai`: what programs ask for over HTTP, and the addresses that they register. A program without a gRPC
-//! connection keeps its addresses alive by heartbeats.
+//! `/v3/client/ai`: queries and endpoint registrations of HTTP clients. A client without a gRPC connection keeps its
+//! endpoints alive with heartbeats.
 
 use std::sync::Arc;
 
@@ -28,19 +28,19 @@ pub(super) static ROWS: &[Route] = rows! {
     Put    "/v3/client/ai/mcp/endpoints/heartbeat" Checked Log     V3 heartbeat;
 };
 
-/// What this server can do of the AI registry. The client decides by it how it asks.
+/// The AI registry features that this server supports. The client uses them to choose which requests to send.
 fn capabilities(call: Call<'_>) -> Result<Answer> {
     call.reply(json!({
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
-            // Only rnacos: changes can be dry runs and proposals. A node of version 0.3 would carry them out at once.
+            // rnacos only: changes can be dry runs and proposals. A node of version 0.3 would apply them immediately.
             "releaseRoutes": call.services.configs.releases.are_known_to_all_nodes(),
         },
     }))
 }
 
-/// The version that a client asks for.
+/// The version that a client requests.
 fn selected(call: &Call<'_>, key: &Key) -> Result<Stored> {
     let (version, label) = (given(&call.params, "version"), given(&call.params, "label"));
     call.services
@@ -106,12 +106,12 @@ fn headers(key: &Key, stored: &Stored) -> HeaderMap {
         .collect()
 }
 
-/// The id that the program has given itself.
+/// The ID that the client has assigned itself.
 fn program(call: &Call<'_>) -> Result<String> {
     http_clients::check_client(call.request.header("x-nacos-client-id")).map(str::to_owned)
 }
 
-/// Times by which a program sends heartbeats.
+/// The heartbeat timing for a client.
 fn times() -> Value {
     json!({
         "heartbeatIntervalMillis": http_clients::HEARTBEAT_MS,

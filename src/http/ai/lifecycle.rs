@@ -1,5 +1,5 @@
-//! What prompts and skills have in common: states of their versions, labels, tags, and who sees them. The path of a route
-//! tells which of both it is about.
+//! Operations common to prompts and skills: version states, labels, tags and visibility. The route's path determines
+//! which of the two is meant.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Put    "/skills/scope"         set_scope;
 };
 
-/// Whether a route is about prompts.
+/// Whether a route is for prompts.
 fn is_of_prompts(call: &Call<'_>) -> bool {
     call.route.path.contains("/ai/prompt")
 }
@@ -93,7 +93,7 @@ fn delete(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Deletes the version `version`, or all but the `keep` newest ones. Answers with their number.
+/// Deletes the version `version`, or all but the `keep` newest ones. Responds with the number deleted.
 fn delete_versions(call: Call<'_>) -> Result<Answer> {
     let key = named(&call)?;
     let kept = given(&call.params, "keep").map(|text| text.trim().parse::<usize>());
@@ -155,7 +155,7 @@ fn force_publish(call: Call<'_>) -> Result<Answer> {
     turn(&call, Resource::force_publish)
 }
 
-/// There is no review here, so no version waits for one and could become a draft again.
+/// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
 fn redraft(call: Call<'_>) -> Result<Answer> {
     let (key, version) = (named(&call)?, version(&call)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
@@ -167,7 +167,7 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
     )))
 }
 
-/// Whether the request is about all versions of a skill.
+/// Whether the request applies to all versions of a skill.
 fn is_for_all(call: &Call<'_>) -> bool {
     given(&call.params, "scope") == Some("skill")
 }

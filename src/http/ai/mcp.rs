@@ -31,12 +31,12 @@ pub(super) static CLIENT_ROWS: &[Route] = rows! {
     Post "/v3/client/ai/mcp" Checked Leader V3 release;
 };
 
-/// Namespace and name of the server in the request. A server can be named by its id.
+/// Namespace and name of the server in the request. A server can also be identified by its ID.
 pub(super) fn server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     let namespace = namespace(call)?;
     let name = match (given(&call.params, "mcpName"), given(&call.params, "mcpId")) {
         (Some(name), _) => name.to_owned(),
-        // An unknown id is reported as the name of a server that does not exist.
+        // An unknown ID is reported as the name of a server that does not exist.
         (None, Some(id)) => call
             .services
             .ai
@@ -77,7 +77,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// What the form says of a version. Complex fields are JSON texts.
+/// Parses a version from the form. Complex fields are JSON strings.
 pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
     let params = &call.params;
     let server = ai::object("serverSpecification", required(params, "serverSpecification")?)?;
@@ -94,7 +94,7 @@ pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
     })
 }
 
-/// An operator says where a server is reached, unless clients start it themselves.
+/// Requires an endpoint for the server, unless clients run it locally.
 fn with_endpoint(release: McpRelease) -> Result<McpRelease> {
     if release.endpoint.is_none() && !mcp::is_local(&release.server) {
         return Err(Error::missing("endpointSpecification"));
@@ -102,7 +102,7 @@ fn with_endpoint(release: McpRelease) -> Result<McpRelease> {
     Ok(release)
 }
 
-/// Releases a version, and answers with the id of the server.
+/// Releases a version and responds with the ID of the server.
 fn put(call: &Call<'_>, new: McpRelease, how: ReleaseAs) -> Result<Answer> {
     change(call, |services, caller| async move {
         let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;

@@ -33,7 +33,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Put    "/mcp/labels"        set_labels;
 };
 
-/// A version as lists show it.
+/// A version in list format.
 fn version_json(summary: &Summary, version: &str, state: State) -> Value {
     let detail = summary.version(version).unwrap_or_default();
     let since = summary.hidden_since(version).map(Value::from);
@@ -64,7 +64,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
     call.reply(PageJson::from(page.part_of(all)))
 }
 
-/// What the form says of a draft. Name and version can stand in parameters of their own.
+/// Parses a draft from the form. Name and version may be given as separate parameters.
 fn draft(call: &Call<'_>) -> Result<McpRelease> {
     let mut release = specification(call)?;
     let (_, name) = server(call)?;
@@ -95,7 +95,7 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
             .release(&new, ReleaseAs::Draft { is_there }, &caller)
             .await?;
         let (name, version) = (text(&stored, "name").unwrap_or_default(), version_of(&stored));
-        // A caller who may only write, and a draft that is only proposed, get it without tools and addresses.
+        // Tools and endpoints are omitted if the caller has only write permission, or if the draft is only proposed.
         let found = servers
             .server(&new.namespace, name, version, Audience::Operators, &caller)
             .and_then(ServerJson::render)
@@ -130,7 +130,7 @@ fn delete_draft(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Changes the state of a version, and answers with it.
+/// Changes the state of a version and responds with the version.
 fn turn(call: &Call<'_>, version: Option<&str>, turn: Turn) -> Result<Answer> {
     let (namespace, name) = server(call)?;
     let version = version.map(|version| version.trim().to_owned());
@@ -169,7 +169,7 @@ fn offline(call: Call<'_>) -> Result<Answer> {
     turn(&call, Some(required(&call.params, "version")?), Turn::TakeOffline)
 }
 
-/// There is no review here, so no version waits for one and could become a draft again.
+/// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
 fn redraft(call: Call<'_>) -> Result<Answer> {
     let ((_, name), version) = (server(&call)?, required(&call.params, "version")?);
     Err(Error::Invalid(format!(
@@ -177,7 +177,7 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
     )))
 }
 
-/// Replaces the labels. They name published versions.
+/// Replaces the labels, which point to published versions.
 fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<String, String> =
         serde_json::from_str(required(&call.params, "labels")?).map_err(|error| {

@@ -53,7 +53,7 @@ fn summary(name: &str, resource: &Resource) -> Value {
     })
 }
 
-/// A version as lists show it.
+/// A version in list format.
 pub(super) fn version_json(name_field: &str, name: &str, stored: &Stored) -> Value {
     json!({
         name_field: name,
@@ -114,7 +114,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
     call.reply(PageJson::from(page.part_of(versions)))
 }
 
-/// The version that an operator asks for, in any state. Without one it is the draft, or else the latest.
+/// The version that an operator requests, in any state. Defaults to the draft, or else the latest version.
 pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
     let resource = call.services.ai.resources.get(key, &call.caller())?;
     let found = match given(&call.params, "version") {
@@ -168,7 +168,7 @@ fn download(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// What the request says of a new version of a prompt or skill. `version` is the parameter with its number.
+/// Parses a new version of a prompt or skill from the request. `version` is the name of the parameter with its number.
 pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
     let params = &call.params;
     Ok(NewVersion {
@@ -183,12 +183,12 @@ pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> 
     })
 }
 
-/// The answer for a version that is published at once. An equal content has added none.
+/// The response for a version that is published immediately. Identical content adds no version.
 pub(super) fn published((stored, is_new): &(Stored, bool)) -> Value {
     json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
 }
 
-/// Makes a draft from `body`, or without one from the content of `basedOnVersion`. Answers with its version.
+/// Creates a draft from `body`, or else from the content of `basedOnVersion`. Responds with its version.
 pub(super) fn add_version(call: &Call<'_>, key: Key, body: Option<Body>, new: NewVersion) -> Result<Answer> {
     let based_on = given(&call.params, "basedOnVersion")
         .unwrap_or_default()
@@ -232,7 +232,7 @@ fn body(call: &Call<'_>) -> Result<Body> {
     }))
 }
 
-/// Of Nacos 3.2.0: makes a version and publishes it.
+/// Nacos 3.2.0 route: creates a version and publishes it.
 fn publish_at_once(call: Call<'_>) -> Result<Answer> {
     let key = named(&call)?;
     required(&call.params, "version")?;

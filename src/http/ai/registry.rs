@@ -1,7 +1,8 @@
-//! Registry protocols for programs that know nothing of Nacos: the MCP Registry (`/v0.1/servers`), and the index of Agent
-//! Skills (`/registry/NAMESPACE/.well-known/agent-skills/index.json`).
+//! Registry protocols for clients that are not Nacos-aware: the MCP Registry (`/v0.1/servers`) and the Agent Skills
+//! index (`/registry/NAMESPACE/.well-known/agent-skills/index.json`).
 //!
-//! Clients see what their login may read. With `RNACOS_AI_PUBLIC=true` strangers also see what has the scope `PUBLIC`.
+//! Clients see the resources that their credentials permit. With `RNACOS_AI_PUBLIC=true`, anonymous clients also see
+//! resources with the scope `PUBLIC`.
 
 use std::sync::Arc;
 
@@ -44,10 +45,10 @@ pub(super) static ROWS: &[Route] = rows! {
 const PAGE_MAX: usize = 100;
 const PAGE: usize = 30;
 
-/// The format of the index, by which clients know it.
+/// The schema URL by which clients recognize the index format.
 const SKILLS_SCHEMA: &str = "https://schemas.agentskills.io/discovery/0.2.0/schema.json";
 
-/// What a client may see.
+/// A view of the registry, restricted to the resources that a client may see.
 struct Reader {
     services: Arc<Services>,
     caller: Caller,
@@ -73,7 +74,7 @@ impl Reader {
     }
 }
 
-/// Scripts of any web page may read the registry: what it shows to them it shows to everybody.
+/// Allows cross-origin reads from any web page, because such requests only see public data.
 fn with_origin(mut reply: Reply) -> Reply {
     reply
         .headers_mut()
@@ -85,7 +86,7 @@ fn answer(value: &Value) -> Result<Answer> {
     Ok(Answer::Ready(with_origin(reply::json(JSON, value))))
 }
 
-/// An expensive read that needs up to so many bytes.
+/// Runs an expensive read that needs up to the given number of bytes.
 fn answer_blocking(
     call: &Call<'_>,
     bytes: usize,
@@ -96,7 +97,7 @@ fn answer_blocking(
     call.expensive(bytes, answer)
 }
 
-/// The length of a page that the client asks for.
+/// The page size that the client requests.
 fn limit(call: &Call<'_>) -> Result<usize> {
     let Some(text) = given(&call.params, "limit") else {
         return Ok(PAGE);
@@ -106,13 +107,13 @@ fn limit(call: &Call<'_>) -> Result<usize> {
     limit.ok_or_else(|| Error::Invalid(format!("limit must be a number from 1 to {PAGE_MAX}")))
 }
 
-/// Where a page begins. It has the searched text, because VS Code sends that only for the first page, and no characters
-/// that mean something in an address, because VS Code does not escape them.
+/// The pagination cursor. It includes the search term, because VS Code sends that only for the first page. It contains
+/// no URL-reserved characters, because VS Code does not escape them.
 #[derive(Default)]
 struct Cursor {
-    /// What names must contain.
+    /// Substring that names must contain.
     search: String,
-    /// Last name of the page before; empty for the first page.
+    /// Last name on the previous page; empty for the first page.
     last: String,
 }
 
@@ -144,17 +145,17 @@ impl Cursor {
 
 /// The filters of the list of servers.
 struct Wanted {
-    /// What names must contain, in small letters.
+    /// Substring that names must contain, in lower case.
     search: String,
     /// `None` for the latest version.
     version: Option<String>,
-    /// Only versions that were released since then, ms since the epoch.
+    /// Only versions released since this Unix time in milliseconds.
     since_ms: Option<i64>,
 }
 
 impl Wanted {
     fn of(call: &Call<'_>, cursor: &Cursor) -> Result<Wanted> {
-        // The `+` of an offset becomes a blank if the client does not escape it.
+        // The `+` of a UTC offset becomes a space if the client does not escape it.
         let since = given(&call.params, "updated_since").map(|text| {
             iso_ms(&text.trim().replace(' ', "+")).ok_or_else(|| {
                 Error::Invalid("updated_since must be a timestamp such as 2026-01-31T12:00:00Z".to_owned())
@@ -177,7 +178,7 @@ impl Wanted {
             None => server.get("versionDetail"),
         };
         let released_ms = detail.and_then(|detail| iso_ms(detail["release_date"].as_str()?));
-        // Times of releases have whole seconds.
+        // Release times have a resolution of one second.
         let is_recent = |since_ms: i64| released_ms.is_none_or(|ms| ms > since_ms - 1_000);
         let name = text(server, "name").unwrap_or_default().to_lowercase();
         name.contains(&self.search) && detail.is_some() && self.since_ms.is_none_or(is_recent)
@@ -212,7 +213,8 @@ fn servers(call: Call<'_>) -> Result<Answer> {
         let (mut shown, mut last) = (Vec::new(), None);
         for server in rest.by_ref().take(limit) {
             let name = text(server, "name").unwrap_or_default();
-            // One that was deleted meanwhile, or edited so that it is not readable, does not hide the others.
+            // Skip a server that was deleted concurrently or is unreadable after an edit, so that the others are still
+            // listed.
             shown.extend(reader.server(&namespace, name, wanted.version.as_deref()).ok());
             last = Some(name);
         }
@@ -238,7 +240,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
         .summary(&namespace, &name, Audience::Registry, &reader.caller)?;
     let versions = summary.versions();
     let versions = versions.map(|version| reader.server(&namespace, &name, Some(version)));
-    // A version that cannot be read does not hide the others.
+    // Skip unreadable versions, so that the others are still listed.
     let (read, failed): (Vec<_>, Vec<_>) = versions.partition(Result::is_ok);
     let versions = if read.is_empty() { failed } else { read };
     let versions = versions.into_iter().collect::<Result<Vec<_>>>()?;
@@ -274,7 +276,7 @@ fn registered(server: &Object) -> Value {
             shown.insert(name.to_owned(), value.clone());
         }
     }
-    // VS Code shows nothing of a page that begins with a server without a description.
+    // VS Code shows an empty page if the first server on it has no description.
     if text(&shown, "description").is_none() {
         let name = shown.get("name").cloned().unwrap_or_default();
         shown.insert("description".to_owned(), name);
@@ -306,7 +308,7 @@ fn remotes(server: &Object) -> Vec<Value> {
     let kind = match protocol {
         Some("mcp-sse") => "sse",
         Some("mcp-streamable") => "streamable-http",
-        // Anything else is not a server that speaks MCP.
+        // Other protocols are not MCP.
         _ => return Vec::new(),
     };
     let endpoints = if front.is_empty() {
@@ -390,14 +392,14 @@ fn skills(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Skills that have every word of `q` in their name, description or tags. With `SKILLS_API_URL` set to
-/// `http://HOST/registry/NAMESPACE`, `npx skills find` asks here, and installs from the `source` of the answer.
+/// `http://HOST/registry/NAMESPACE`, `npx skills find` calls this route and installs from the `source` in the response.
 fn search_skills(call: Call<'_>) -> Result<Answer> {
     let namespace = ai::namespace(Some(&call.request.segment(2)?))?;
     let words = given(&call.params, "q").unwrap_or_default().to_lowercase();
     let limit = limit(&call)?;
     let header = |name| call.request.header(name).map(str::to_owned);
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
-    // A proxy may forward only what begins with `/nacos`.
+    // A proxy may forward only paths that start with `/nacos`.
     let (prefix, _) = call
         .request
         .uri
@@ -443,7 +445,7 @@ fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::
     Ok(resources.skill_files(&key, &latest.version)?.files)
 }
 
-/// `NAME.zip`, with `SKILL.md` at its top.
+/// `NAME.zip`, with `SKILL.md` at its root.
 fn skill_archive(call: Call<'_>) -> Result<Answer> {
     let (namespace, file) = (
         ai::namespace(Some(&call.request.segment(3)?))?,

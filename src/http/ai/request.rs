@@ -1,4 +1,4 @@
-//! What the requests of the AI registry have in common: names and answers.
+//! Helpers shared by AI registry requests: parsing names and building responses.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use domain::config::Pattern;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
-/// Defines routes for operators, below `/v3/admin/ai`. Web consoles have the same ones below `/v3/console/ai`.
+/// Defines operator routes under `/v3/admin/ai`, and the same routes for web consoles under `/v3/console/ai`.
 macro_rules! twins {
     (@$verb:ident $path:expr, $handler:path) => {
         $crate::http::routes::Route {
@@ -40,7 +40,7 @@ macro_rules! twins {
 }
 pub(super) use twins;
 
-/// The answer to a successful change.
+/// The response to a successful change.
 pub(super) const OK: &str = "ok";
 
 /// A parameter that is not blank.
@@ -48,7 +48,7 @@ pub(super) fn given<'p>(params: &'p Params<'_>, name: &str) -> Option<&'p str> {
     params.get(name).filter(|text| !text.trim().is_empty())
 }
 
-/// As [`given`], for a parameter that must be there.
+/// Like [`given`], for a required parameter.
 pub(super) fn required<'p>(params: &'p Params<'_>, name: &'static str) -> Result<&'p str> {
     given(params, name).ok_or(Error::missing(name))
 }
@@ -58,13 +58,13 @@ pub(super) fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
     ai::namespace(call.params.get("namespaceId"))
 }
 
-/// What the client may see in a list.
+/// The filter that restricts a list to the resources that the client may see.
 pub(super) fn visible(call: &Call<'_>, namespace: &NamespaceId) -> Result<Visible> {
     call.visible(domain::access::Kind::Ai, Some(namespace))
 }
 
-/// The names that a list is asked for. Without `search` the name must be equal, unless it has a `*`, as `nacos-cli` sends
-/// it.
+/// The name pattern of a list request. Without `search`, the name must match exactly, unless it contains a `*`, as sent
+/// by `nacos-cli`.
 pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
     let text = params.get(name).unwrap_or_default();
     match given(params, "search") {
@@ -75,16 +75,16 @@ pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
     }
 }
 
-/// The answer to a dry run or a proposal, and to any change with `withRelease=true`.
+/// The response to a dry run or a proposal, and to any change with `withRelease=true`.
 #[derive(Serialize)]
 struct WithRelease<T> {
     #[serde(flatten)]
     released: Released,
-    /// What the change would answer.
+    /// The regular result of the change.
     result: T,
 }
 
-/// Makes a change by the route that the request asks for, and answers with its value.
+/// Applies a change with the release options of the request, and responds with its result.
 pub(super) fn change<T, F>(call: &Call<'_>, change: impl FnOnce(Arc<Services>, Caller) -> F) -> Result<Answer>
 where
     T: Serialize,

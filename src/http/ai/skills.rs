@@ -123,8 +123,8 @@ fn new_version(call: &Call<'_>) -> Result<NewVersion> {
     })
 }
 
-/// Makes a draft from a zip file with one skill, and answers with its name. `targetVersion` counts only if the files name
-/// no version, as in Nacos. `version` always counts.
+/// Creates a draft from a zip file with one skill, and responds with its name. As in Nacos, `targetVersion` applies
+/// only if the files specify no version. `version` always applies.
 fn upload(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, mut new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     let version = given(&call.params, "version").map(str::to_owned);
@@ -159,7 +159,7 @@ fn upload(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// As [`upload`], for a file with any number of skills. Good ones are stored, and everything else is named.
+/// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
 fn upload_all(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     change(&call, |services, caller| async move {
@@ -188,7 +188,7 @@ fn upload_all(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// The skill in `skillCard`, whose name must be that of the request.
+/// The skill in `skillCard`, whose name must match the one in the request.
 fn card(call: &Call<'_>) -> Result<Skill> {
     let card = ai::object("skillCard", required(&call.params, "skillCard")?)?;
     let skill = Skill::of_card(&card).map_err(|error| Error::Invalid(error.to_string()))?;
@@ -201,7 +201,7 @@ fn card(call: &Call<'_>) -> Result<Skill> {
     }
 }
 
-/// Makes a draft from `skillCard`, or from the files of another version.
+/// Creates a draft from `skillCard`, or from the files of another version.
 fn make_draft(call: Call<'_>) -> Result<Answer> {
     let new = new_version(&call)?;
     if given(&call.params, "basedOnVersion").is_some() {

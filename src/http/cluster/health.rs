@@ -15,12 +15,12 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/console/health/readiness" Open Nothing V2 readiness;
 };
 
-/// Succeeds if the process answers.
+/// Succeeds if the process responds.
 pub(super) fn liveness(call: Call<'_>) -> Result<Answer> {
     call.reply("ok")
 }
 
-/// Succeeds if new clients should come to this node.
+/// Succeeds if this node should receive new clients.
 pub(super) fn readiness(call: Call<'_>) -> Result<Answer> {
     match is_ready(&call) {
         Ok(()) => call.reply("ok"),
@@ -31,7 +31,7 @@ pub(super) fn readiness(call: Call<'_>) -> Result<Answer> {
     }
 }
 
-/// For all routes named `readiness`. The error is the reason, for operators.
+/// The check behind all `readiness` routes. The error is the reason, for operators.
 pub(super) fn is_ready(call: &Call<'_>) -> std::result::Result<(), String> {
     let agent = call.request.headers.get(USER_AGENT);
     let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));

@@ -33,7 +33,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Default deviation from the average number of clients above which clients are moved.
 const FACTOR: f64 = 0.1;
 
-/// The answer to a successful change: a text in v2, nothing in v3.
+/// The response to a successful change: a message in v2, empty in v3.
 fn done(dialect: Dialect, text: &'static str) -> Reply {
     match dialect {
         Dialect::V3 => dialect.done(()),
@@ -41,7 +41,7 @@ fn done(dialect: Dialect, text: &'static str) -> Reply {
     }
 }
 
-/// GET `/current`: all clients of this node by connection id.
+/// GET `/current`: all clients of this node by connection ID.
 fn current(call: Call<'_>) -> Result<Answer> {
     let mut clients = clients(call.services);
     if call.route.dialect == Dialect::V3 {
@@ -163,7 +163,7 @@ fn reload_current(call: Call<'_>) -> Result<Answer> {
 /// `/reloadClient`: asks a client to connect elsewhere.
 fn reload_client(call: Call<'_>) -> Result<Answer> {
     let id = call.params.required("connectionId")?;
-    // An unknown id counts as success, as in the Java server.
+    // An unknown ID counts as success, as in the Java server.
     match call
         .services
         .clients
@@ -174,7 +174,7 @@ fn reload_client(call: Call<'_>) -> Result<Answer> {
     }
 }
 
-/// `/smartReloadCluster`: sends clients from nodes with many to nodes with few.
+/// `/smartReloadCluster`: moves clients from heavily loaded nodes to lightly loaded ones.
 fn balance(call: Call<'_>) -> Result<Answer> {
     let dialect = call.route.dialect;
     // The maintainer client of Nacos uses the second name.

@@ -40,8 +40,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/health/readiness"       Open     Nothing V3     readiness;
 };
 
-/// A node in the format of Nacos (`Member`). Tools read address, state and version. Raft groups are left out, because
-/// this server has no named ones.
+/// A node in the Nacos format (`Member`). Tools read address, state and version. Raft groups are omitted, because this
+/// server has no named ones.
 fn node_json(node: &Node) -> Value {
     let (ip, port) = node.address.rsplit_once(':').unwrap_or((&node.address, ""));
     let port: u16 = port.parse().unwrap_or_default();
@@ -85,7 +85,7 @@ fn own(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Filter by the beginning of the address (`address`, in v1 and consoles `keyword`) and by `state`.
+/// Filter by address prefix (`address`; `keyword` in v1 and consoles) and by `state`.
 fn wanted(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool + Send + 'static, Box<Reply>> {
     const STATES: &[&str] = &["STARTING", "UP", "SUSPICIOUS", "DOWN", "ISOLATION"];
     let beginning = call
@@ -138,7 +138,7 @@ fn health(call: Call<'_>) -> Result<Answer> {
     call.reply("UP")
 }
 
-/// The highest ids of configs and of their history rows. An id is derived from the log entry that created the item.
+/// The highest IDs of configs and of their history rows. An ID is derived from the log entry that created the item.
 fn newest_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
     let (id, worker) = call.services.cluster.newest_id();
     let info = json!({"currentId": id, "workerId": worker});
@@ -166,7 +166,7 @@ fn state(call: Call<'_>) -> Result<Answer> {
 /// Without the usual envelope, as recorded from Nacos.
 fn state_of_console(call: Call<'_>) -> Result<Answer> {
     let mut state = call.services.server_state();
-    // Consoles of Nacos 3.2 expect this text.
+    // Nacos 3.2 consoles expect this value.
     state.insert("ai_hub_enabled".to_owned(), "false".into());
     Ok(Answer::Ready(reply::json(JSON, &state)))
 }

@@ -50,12 +50,12 @@ fn unhealthy(reason: &str) -> Reply {
     )
 }
 
-/// `/v1/console/health/liveness`: succeeds if the process answers.
+/// `/v1/console/health/liveness`: succeeds if the process responds.
 fn liveness(_call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(reply::text("OK")))
 }
 
-/// `/v1/console/health/readiness`: succeeds if new clients should come to this node.
+/// `/v1/console/health/readiness`: succeeds if this node should receive new clients.
 fn readiness(call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(match is_ready(&call) {
         Ok(()) => reply::text("OK"),
@@ -92,7 +92,7 @@ fn actuator(is_up: bool) -> Reply {
     reply::json_with(status, JSON, &serde_json::json!({ "status": text }))
 }
 
-/// What a probe gets from a node that has not started yet, for this reason; `None` if the route is not a probe.
+/// The response to a probe while the node is still starting for the given reason; `None` if the route is not a probe.
 pub(in crate::http) fn probe_while_starting(route: &Route, reason: &str) -> Option<Reply> {
     let failed = StatusCode::INTERNAL_SERVER_ERROR;
     let last = route
@@ -145,7 +145,7 @@ fn announcement(call: Call<'_>) -> Result<Answer> {
 /// Languages of the announcement in Nacos 3.
 const LANGUAGES: [&str; 2] = ["zh-CN", "en-US"];
 
-/// As [`announcement`], but an unknown language is an error in an answer with status 200.
+/// Like [`announcement`], but an unknown language returns an error with status 200.
 fn announcement_v3(call: Call<'_>) -> Result<Answer> {
     let language = call.params.get("language").filter(|text| !text.is_empty());
     let Some(unknown) = language.filter(|language| !LANGUAGES.contains(language)) else {
@@ -155,7 +155,7 @@ fn announcement_v3(call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(coded(StatusCode::OK, 30_000, &message, ())))
 }
 
-/// The text that consoles of Nacos show if they are disabled. It says where the console of this server is.
+/// The message that Nacos consoles show when they are disabled. It points to the console of this server.
 fn guide(call: Call<'_>) -> Result<Answer> {
     call.reply("The web console is served at / on this server.")
 }

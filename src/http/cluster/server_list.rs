@@ -12,7 +12,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/serverlist" Open Nothing Plain list;
 };
 
-/// One `host:port` on each line. SDKs send no login here.
+/// One `host:port` per line. SDKs send no credentials to this route.
 fn list(call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(match call.services.cluster.server_list()? {
         Some(addresses) => reply::text(addresses.join("\n") + "\n"),

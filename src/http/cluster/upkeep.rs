@@ -85,7 +85,7 @@ fn log_of_naming(call: Call<'_>) -> Result<Answer> {
     call.done("ok")
 }
 
-/// Nacos reloads its cache from the database here. This server has a single store, so there is nothing to do.
+/// Nacos reloads its cache from the database on this route. This server has a single store, so there is nothing to do.
 fn reload(call: Call<'_>) -> Result<Answer> {
     call.done("Local cache updated from store successfully!")
 }
@@ -94,7 +94,7 @@ fn reload_v1(_call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(reply::text("200")))
 }
 
-/// An error in an answer with status 200, the format of these errors in v1 and v2.
+/// An error response with status 200, the format of these errors in v1 and v2.
 fn refused(code: i32, message: &str) -> Answer {
     Answer::Ready(coded(StatusCode::OK, code, message, ()))
 }
@@ -106,7 +106,7 @@ struct RaftJson {
     value: String,
 }
 
-/// Checks that command and value are there. API v3 names the missing one.
+/// Checks that command and value are present. API v3 names the missing one.
 fn check_raft(call: &Call<'_>) -> Result<()> {
     let body: serde_json::Value = serde_json::from_slice(&call.request.body).unwrap_or_default();
     let is_given = |name: &str| {
@@ -189,7 +189,7 @@ fn update_nodes(call: Call<'_>) -> Result<Answer> {
     Err(members_are_in_the_log())
 }
 
-/// Nacos refuses this as well.
+/// Nacos rejects this request as well.
 fn leave(call: Call<'_>) -> Result<Answer> {
     let verb = match call.route.verb.as_str() {
         "POST" => String::new(),
@@ -199,7 +199,7 @@ fn leave(call: Call<'_>) -> Result<Answer> {
     Ok(refused(405, &text))
 }
 
-/// Nodes of Nacos report their state to each other here. This server uses the port for peers instead.
+/// Nacos nodes report their state to each other on this route. This server uses the peer port instead.
 fn report(call: Call<'_>) -> Result<Answer> {
     let body: std::result::Result<serde_json::Value, _> = serde_json::from_slice(&call.request.body);
     match body {

@@ -1,4 +1,4 @@
-//! Names of a config's attributes in requests and answers.
+//! Names of a config's attributes in requests and responses.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use domain::config::History;
 use domain::model::Attributes;
 
-/// All attributes of a config. A client that copies a config sends them back as they are.
+/// All attributes of a config. A client that copies a config sends them back unchanged.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AttributesJson<'a> {
@@ -54,7 +54,7 @@ pub(super) fn of_row(row: &History) -> Value {
     attributes
 }
 
-/// `extInfo` of a history row, a JSON text: the attributes that are not blank by the names of Nacos, and the author's
+/// `extInfo` of a history row: a JSON string with the non-blank attributes under their Nacos names, and the author's
 /// message.
 pub(in crate::http) fn ext_info(row: &History) -> String {
     let AttributesJson {

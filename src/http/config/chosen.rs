@@ -1,4 +1,4 @@
-//! Configs that a request chooses by their ids.
+//! Configs that a request selects by ID.
 
 use crate::http::dialect::Dialect;
 use crate::http::routes::Call;
@@ -6,7 +6,7 @@ use domain::access::Action;
 use domain::config::ConfigId;
 use engine::error::{Error, Result};
 
-/// Parses a list of ids.
+/// Parses a list of IDs.
 pub(super) fn ids(list: &str) -> Result<Vec<ConfigId>> {
     let id = |text: &str| match text.trim().parse() {
         Ok(id) => Ok(ConfigId(id)),
@@ -21,10 +21,10 @@ pub(super) fn ids(list: &str) -> Result<Vec<ConfigId>> {
         .collect()
 }
 
-/// The ids without those of other namespaces, if the request names one. Checks the permission for each config.
+/// Filters the IDs to the request's namespace, if it specifies one. Checks the permission for each config.
 ///
-/// API v1 chooses in all namespaces, as in Nacos 2. The maintainer client of Nacos 3.0 names no namespace, and the pages
-/// of its console send an empty one.
+/// API v1 selects across all namespaces, as in Nacos 2. The maintainer client of Nacos 3.0 sends no namespace, and its
+/// console sends an empty one.
 pub(super) fn chosen(call: &Call<'_>, ids: &[ConfigId], action: Action) -> Result<Vec<ConfigId>> {
     let namespace = match call.route.dialect {
         Dialect::V3 => call.params.namespace(),

@@ -1,5 +1,5 @@
-//! `/v1/cs/metrics`, and the same below `/v3/admin/cs`: the version of a config that clients report to have. Operators
-//! can thus find out why an application does not see a change.
+//! `/v1/cs/metrics`, and the same under `/v3/admin/cs`: the config version that clients report. This helps operators
+//! find out why an application does not see a change.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ fn of_node(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// Reports of the clients of all nodes. In API v3, `complete` is true if all nodes have answered.
+/// Reports of the clients of all nodes. In API v3, `complete` is true if all nodes have responded.
 fn of_cluster(call: Call<'_>) -> Result<Answer> {
     let (metered, dialect) = (allowed(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
@@ -97,7 +97,7 @@ fn metered(params: &Params<'_>) -> Result<Metered> {
         let key = names::config(params).key()?;
         let named = format!("{}+{}", key.data_id(), key.group());
         match key.namespace() {
-            // Clients of version 2.x leave out the default namespace, those of 3.x call it `public`.
+            // 2.x clients omit the default namespace; 3.x clients call it `public`.
             "" => vec![named.clone(), format!("{named}+public")],
             namespace => vec![format!("{named}+{namespace}")],
         }

@@ -1,5 +1,5 @@
-//! `/v3/admin/cs/config/gray`, `/v3/console/cs/config/gray`: the variants of a config. The rule of a variant selects
-//! clients by address (`beta`), tag (`tag`) or labels of the connection (`label`; `tagv2` in the format of Nacos 3.2).
+//! `/v3/admin/cs/config/gray`, `/v3/console/cs/config/gray`: the gray versions of a config. A gray rule selects clients
+//! by address (`beta`), tag (`tag`) or connection labels (`label`; `tagv2` in the format of Nacos 3.2).
 
 use super::publishing;
 use super::removal::remove_variant;
@@ -20,7 +20,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/cs/config/gray" ConfigWrite Leader  V3 remove;
 };
 
-/// The variant with the name in `grayName`, or all in the order in which they are matched.
+/// The gray version named by `grayName`, or all of them in matching order.
 fn get(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let variants = call.services.configs.variants(&key);
@@ -62,7 +62,7 @@ fn remove(call: Call<'_>) -> Result<Answer> {
         name: "grayName",
         kind: "",
     })?;
-    // To remove a variant, only its name is needed.
+    // Only the name is needed to remove a gray version.
     let variant = match Variant::tag("") {
         Variant::Gray { rule, .. } => Variant::Gray {
             name: name.into(),

@@ -35,7 +35,7 @@ pub(super) static ROWS: &[Route] = rows! {
 const DEFAULT_PAGE: PageRequest = PageRequest { number: 1, size: 100 };
 /// Creation time of every history row, as the Java server returns it.
 pub(super) const CREATED_MS: i64 = 1_273_017_600_000;
-/// Maximum size of a page, as in Nacos. Larger requests are reduced to it.
+/// Maximum page size, as in Nacos. Larger values are clamped to it.
 pub(super) const PAGE_SIZE_MAX: usize = 500;
 
 /// GET `/v1/cs/history`: with `search=accurate` a page of rows, otherwise one row.
@@ -57,7 +57,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// The row with the id `nid`.
+/// The row with the ID `nid`.
 fn one(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
     let (dialect, spelling) = (call.route.dialect, call.params.spelling());
@@ -79,7 +79,7 @@ fn previous(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// A row with its content and MD5. Without a row, the answer of v1 has no body.
+/// A row with its content and MD5. If there is no row, the v1 response has no body.
 fn whole(dialect: Dialect, spelling: NamespaceSpelling, row: Option<History>) -> Reply {
     let row = row.map(|row| RowJson::of(&row, true, spelling));
     match dialect {

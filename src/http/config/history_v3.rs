@@ -26,12 +26,13 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/cs/history/configs"  ConfigList Log V3 configs;
 };
 
-/// The ids of all rows are multiples of this, except those of configs that were deleted together. The id of a row does not
-/// tell its config, so other ids are taken for unknown ones.
+/// All row IDs are multiples of this value, except those of configs that were deleted together. A row ID does not
+/// identify its config, so other IDs are treated as unknown.
 const ROW_IDS: u64 = 1 << 12;
 
-/// GET `/list`: the rows of a config, newest first, without contents. With `withMd5=true`, as the console asks, each has
-/// the MD5 of its content, which Nacos leaves empty, and rows of variants have their name and rule.
+/// GET `/list`: the rows of a config, newest first, without contents. With `withMd5=true`, which the console sends,
+/// each row includes the MD5 of its content (Nacos leaves it empty), and rows of gray versions include their name and
+/// rule.
 fn list(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let page = page_v3(&call.params)?.at_most(history::PAGE_SIZE_MAX);
@@ -54,7 +55,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// GET: the row with the id `nid`.
+/// GET: the row with the ID `nid`.
 fn one(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
     Ok(Answer::blocking(call.services, move |services| {
@@ -65,8 +66,8 @@ fn one(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// GET `/previous`: the newest row of the config with this id. Tools also send the id of a history row; the answer is
-/// then the row before it.
+/// GET `/previous`: the newest row of the config with this ID. Tools also send the ID of a history row, in which case
+/// the preceding row is returned.
 fn previous(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
     Ok(Answer::blocking(call.services, move |services| {
@@ -101,7 +102,7 @@ fn configs(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// The answers of Nacos if there is no such row, and if it may belong to another config.
+/// The Nacos responses for a row that does not exist, and for one that may belong to another config.
 fn missing(is_elsewhere: bool) -> Result<Reply> {
     if !is_elsewhere {
         return Err(Error::Invalid("Source must not be null".to_owned()));

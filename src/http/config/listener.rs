@@ -41,11 +41,11 @@ const FIELD_END: char = '\u{2}';
 /// Ends an entry.
 const ENTRY_END: char = '\u{1}';
 
-/// The answer is sent this long before the client's timeout, ms.
+/// How long before the client's timeout the response is sent, in milliseconds.
 const EARLY_MS: u64 = 500;
-/// Minimum time for which a poll waits, whatever its timeout is, ms.
+/// Minimum time that a poll is held, regardless of its timeout, in milliseconds.
 const HOLD_MS_MIN: u64 = 10_000;
-/// Maximum time for which a poll waits, ms. SDKs ask for 30 s.
+/// Maximum time that a poll is held, in milliseconds. SDKs request 30 s.
 const HOLD_MS_MAX: u64 = 120_000;
 
 /// Maximum length of a result that is also sent as headers, for short polls of very old clients.
@@ -60,7 +60,7 @@ fn poll(mut call: Call<'_>) -> Result<Answer> {
     if text.trim().is_empty() {
         return Err(invalid_probe());
     }
-    // The text was decoded before, but the Java server decodes it a second time. For valid names this makes no
+    // The value is already decoded, but the Java server decodes it a second time. For valid names this makes no
     // difference.
     let text = form::decode(text.as_bytes()).map_err(|_| invalid_probe())?;
     let Some(entries) = entries(&text)? else {
@@ -89,7 +89,7 @@ fn poll(mut call: Call<'_>) -> Result<Answer> {
     };
     let services = Arc::clone(call.services);
     Ok(Answer::later(async move {
-        // Asked again for each change: the client may have got or lost permissions in the meantime.
+        // Rechecked for each change: the client may have gained or lost permissions in the meantime.
         let may_read = |key: &ConfigKey| rights.permit(&Resource::config(key), Action::Read).is_ok();
         let changed = tokio::select! {
             biased;
@@ -139,7 +139,7 @@ fn no_hangup(request: &Request) -> bool {
     header.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
 }
 
-/// Time for which a poll with this timeout waits: 29.5 s for the usual 30.
+/// How long a poll with this timeout is held: 29.5 s for the usual 30 s.
 fn hold(timeout_ms: &str) -> Result<Duration> {
     let timeout_ms: i64 = timeout_ms
         .trim()
@@ -152,7 +152,7 @@ fn hold(timeout_ms: &str) -> Result<Duration> {
     Ok(Duration::from_millis(hold_ms))
 }
 
-/// The changed configs in the client's spelling. An empty answer has no cache headers, as recorded from Nacos.
+/// The changed configs in the client's spelling. An empty response has no cache headers, as recorded from Nacos.
 fn result(changed: &[Listened], is_short: bool) -> Reply {
     if changed.is_empty() {
         return reply::reply(StatusCode::OK, Some(JSON_UTF8), "");
@@ -162,7 +162,7 @@ fn result(changed: &[Listened], is_short: bool) -> Reply {
         encode(entry.key.data_id(), &mut text);
         text.push_str("%02");
         encode(entry.key.group(), &mut text);
-        // As in Nacos, a blank namespace is left out.
+        // As in Nacos, a blank namespace is omitted.
         if let Some(namespace) = entry.namespace().filter(|namespace| !namespace.is_empty()) {
             text.push_str("%02");
             encode(namespace, &mut text);
@@ -241,7 +241,7 @@ fn of_config(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// GET `/v1/cs/communication/configWatchers`: the same for this node only.
+/// GET `/v1/cs/communication/configWatchers`: addresses that listen to a config on this node only.
 fn watchers(call: Call<'_>) -> Result<Answer> {
     let found = call.services.configs.listeners.listeners_of(&call.config()?);
     call.reply(ListenersJson {
@@ -388,7 +388,7 @@ mod tests {
         assert_eq!(entries(&text), Err(invalid_probe()));
     }
 
-    /// Any mixture of separators and texts is parsed or rejected without a panic, and the order of entries is kept.
+    /// Any mix of separators and strings is parsed or rejected without a panic, and the order of entries is preserved.
     #[test]
     fn mixtures_of_separators_are_read_or_refused() {
         let pieces = ["\u{1}", "\u{2}", "a", "g", MD5, "%", " ", "public", "\u{0}", "é"];

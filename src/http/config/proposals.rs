@@ -1,4 +1,4 @@
-//! Proposals: changes of configs that others look at before they are published, and the rules that ask for them.
+//! Proposals: config changes that are reviewed before they are published, and the approval rules that require them.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = rows! {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct SaveJson {
-    /// The proposal that gets these texts; `None`: a new one.
+    /// The proposal to update with these contents; `None` creates a new one.
     id: Option<u64>,
     #[serde(default)]
     revision: u64,
@@ -37,7 +37,7 @@ struct SaveJson {
     #[serde(default)]
     changes: Vec<PlacedJson>,
     rules: Option<ProposedRules>,
-    /// When it is published by itself, ms since 1970; `None`: when somebody does it.
+    /// Scheduled publish time, as Unix time in milliseconds; `None` if it is published manually.
     at_ms: Option<i64>,
     #[serde(default)]
     dry_run: bool,
@@ -51,14 +51,14 @@ fn list(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move { services.proposals.list(&caller, id).await })
 }
 
-/// The texts of a proposal, with those that are published now.
+/// The contents of a proposal, together with the currently published contents.
 fn texts(call: Call<'_>) -> Result<Answer> {
     let id = form::number(call.params.required("id")?, "long")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move { services.proposals.texts(&caller, id).await })
 }
 
-/// A time at which a proposal is published by itself. The service decides whether rights are checked then.
+/// The scheduled publish time of a proposal. The service decides whether permissions are checked at that time.
 fn time(at_ms: i64) -> Time {
     Time {
         at_ms,
@@ -66,7 +66,7 @@ fn time(at_ms: i64) -> Time {
     }
 }
 
-/// Opens a proposal, or gives an open one other texts. The body is JSON ([`SaveJson`]).
+/// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveJson`]).
 fn save(call: Call<'_>) -> Result<Answer> {
     let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
@@ -173,8 +173,8 @@ fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
     Ok(NamespaceId::from(name.namespace))
 }
 
-/// The rules of a namespace. Administrators also see who could approve, what is left open, and which programs would fail. With
-/// `rules` they see this for those rules.
+/// The approval rules of a namespace. Administrators also see who could approve, which groups no rule covers, and which
+/// applications would fail. With `rules`, they see this for the given rules instead.
 fn rules(call: Call<'_>) -> Result<Answer> {
     let namespace = namespace(&call)?;
     let wanted = call.params.get("rules").map(|_| wanted(&call)).transpose()?;
@@ -182,8 +182,8 @@ fn rules(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move { services.proposals.rules(&caller, namespace, wanted).await })
 }
 
-/// Sets `rules`, a JSON list such as `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Lowering them needs an approved
-/// proposal.
+/// Sets `rules`, a JSON list such as `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an
+/// approved proposal.
 fn set_rules(call: Call<'_>) -> Result<Answer> {
     carry_out(&call, Edit::SetRules(wanted(&call)?))
 }

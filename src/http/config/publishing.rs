@@ -56,7 +56,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// The variant in a publish request, if there is one.
+/// The gray version in a publish request, if there is one.
 pub(super) fn variant<'a>(params: &'a Params<'_>) -> Result<Option<NewGray<'a>>> {
     let given = |name| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     // Tools of Nacos 3.2 send either name of the rule.

@@ -25,12 +25,12 @@ const ENCRYPTED_DATA_KEY: HeaderName = HeaderName::from_static("encrypted-data-k
 const IS_BETA: HeaderName = HeaderName::from_static("isbeta");
 const TAG: HeaderName = HeaderName::from_static("tag");
 
-/// Renders a config, or that there is none, in an API version.
+/// How an API version renders a config or its absence.
 #[derive(Clone, Copy)]
 pub(super) enum Show {
     /// The content is the body.
     Plain(fn(Option<Reading>) -> Result<Reply>),
-    /// The content is a string in JSON. A large one is passed in that form, encoded once for all its readers.
+    /// The content is a JSON string. Large content is passed pre-encoded, so it is encoded once for all clients.
     InJson(fn(Option<Reading>, Option<SharedJson>) -> Result<Reply>),
 }
 
@@ -84,7 +84,7 @@ fn is_linearizable_by_default(services: &Services, params: &Params<'_>) -> Resul
     }
 }
 
-/// Properties of the client that the rules of variants use.
+/// The client properties that gray rules match against.
 struct RequestClient {
     ip: String,
     tag: Option<String>,
@@ -116,7 +116,7 @@ pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<Deta
     unless_uncertain(services, services.configs.detail(key)?)
 }
 
-/// A client that receives "not found" deletes its own copy of the config, so that answer must be certain.
+/// A client that receives "not found" deletes its local copy of the config, so that response must be certain.
 fn unless_uncertain<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
@@ -174,7 +174,7 @@ fn headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMa
 }
 
 fn insert(headers: &mut HeaderMap, name: HeaderName, value: &[u8]) {
-    // An encrypted data key with control characters cannot be sent as a header and is left out.
+    // An encrypted data key with control characters cannot be sent as a header and is omitted.
     if let Ok(value) = HeaderValue::from_bytes(value) {
         headers.insert(name, value);
     }

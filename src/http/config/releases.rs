@@ -1,4 +1,5 @@
-//! The one route that releases changes of configs: now, as a dry run, as a proposal, at a given time or in an emergency.
+//! The single route that releases config changes: immediately, as a dry run, as a proposal, at a scheduled time or as
+//! an emergency change.
 
 use std::sync::Arc;
 
@@ -20,8 +21,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/console/rnacos/releases" Checked Leader V3 release;
 };
 
-/// A request. It has either `changes` or `undo`. A misspelled field is refused: without its `dryRun`, a request would
-/// publish.
+/// A release request, with either `changes` or `undo`. Unknown fields are rejected, because a request with a misspelled
+/// `dryRun` would publish.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct ReleaseJson {
@@ -30,13 +31,13 @@ struct ReleaseJson {
     reason: String,
     dry_run: bool,
     propose: bool,
-    /// When it is published by itself, ms since 1970. Until then it is a proposal.
+    /// Scheduled publish time, as Unix time in milliseconds. Until then the release is a proposal.
     at_ms: Option<i64>,
-    /// The open proposal that gets these changes, and its revision that they were made from.
+    /// The open proposal to update with these changes, and the revision that they are based on.
     proposal: Option<u64>,
     revision: u64,
     emergency_reason: String,
-    /// Id of the release that this request goes on with.
+    /// ID of the release that this request continues.
     part_of: Option<u64>,
 }
 
@@ -49,11 +50,11 @@ pub(super) struct PlacedJson {
     change: ChangeJson,
 }
 
-/// The releases to take back: by their ids, or the last one with a reason.
+/// The releases to revert: by ID, or the latest one with a given reason.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct UndoJson {
-    /// Only its changes in this namespace.
+    /// Reverts only the changes in this namespace.
     namespace_id: Option<String>,
     releases: Option<Vec<u64>>,
     reason: Option<String>,
@@ -71,7 +72,7 @@ pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) ->
     Ok(release)
 }
 
-/// The client with its route, which may be in the body or in parameters.
+/// The caller with its release options, which may be in the body or in parameters.
 fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     let mut caller = call.routed_caller()?;
     let routing = &mut caller.routing;

@@ -1,4 +1,4 @@
-//! Removes configs, variants of them, and several configs by id.
+//! Removes configs, their gray versions, and several configs by ID.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/cs/config/batchDelete" Checked     Leader  V3       remove_all;
 };
 
-/// DELETE: removes a config, a variant of it, or several configs by id.
+/// DELETE: removes a config, one of its gray versions, or several configs by ID.
 fn remove_v1(call: Call<'_>) -> Result<Answer> {
     let params = &call.params;
     if params.get("delType") == Some("ids") {
@@ -47,14 +47,14 @@ fn remove_v1(call: Call<'_>) -> Result<Answer> {
     call.done_after(removed, stopped)
 }
 
-/// DELETE: removes a config, or with `tag` only that variant.
+/// DELETE: removes a config, or with `tag` only that gray version.
 fn remove(call: Call<'_>) -> Result<Answer> {
     let tag = call.params.get("tag").filter(|tag| !tag.trim().is_empty());
     let variant = tag.map_or(Variant::Formal, Variant::tag);
     remove_variant(&call, variant)
 }
 
-/// DELETE `/beta`: removes the beta variant, so that all clients see the normal version again.
+/// DELETE `/beta`: removes the beta version, so that all clients see the stable version again.
 fn stop_beta(call: Call<'_>) -> Result<Answer> {
     remove_variant(&call, Variant::beta(""))
 }
@@ -68,12 +68,12 @@ pub(super) fn remove_variant(call: &Call<'_>, variant: Variant) -> Result<Answer
     )
 }
 
-/// DELETE `/batch`: removes several configs by id.
+/// DELETE `/batch`: removes several configs by ID.
 fn remove_all(call: Call<'_>) -> Result<Answer> {
     remove_by_ids(&call, true)
 }
 
-/// Removes the configs with the ids in `ids` and answers with `done`.
+/// Removes the configs listed in `ids` and responds with `done`.
 fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Result<Answer> {
     let ids = ids(&call.params.list(&["ids"]).ok_or(Error::Missing {
         name: "ids",

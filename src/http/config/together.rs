@@ -1,4 +1,4 @@
-//! Publishes and removes several configs together: all of them, or none.
+//! Publishes and removes several configs atomically.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -24,18 +24,18 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/console/cs/config/batch" Checked Leader  V3 change_together;
 };
 
-/// One change, by the names that a publish has too.
+/// One change, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct ChangeJson {
     group_name: Option<String>,
     data_id: Option<String>,
-    /// The variant that is changed; `None`: the version that everybody else gets.
+    /// The gray version to change; `None` for the stable version.
     gray_name: Option<String>,
     gray_type: Option<String>,
     gray_rule_exp: Option<String>,
     gray_priority: i32,
-    /// The new text; without one, the config is removed.
+    /// The new content. If absent, the config is removed.
     content: Option<String>,
     r#type: Option<String>,
     app_name: Option<String>,
@@ -45,7 +45,8 @@ pub(super) struct ChangeJson {
     effect: Option<String>,
     schema: Option<String>,
     encrypted_data_key: Option<String>,
-    /// MD5 of the text that must be there; empty if there must be none. Without it, anything may be there.
+    /// The expected MD5 of the current content; empty if the config must not exist. If absent, there is no
+    /// precondition.
     md5: Option<String>,
     #[serde(flatten)]
     pub(super) unknown: BTreeMap<String, IgnoredAny>,
@@ -98,7 +99,7 @@ impl ChangeJson {
         }))
     }
 
-    /// Adds the change to others.
+    /// Adds the change to a release.
     pub(super) fn add_to(
         &self,
         release: &mut Release,
@@ -137,7 +138,7 @@ impl ChangeJson {
     }
 }
 
-/// Whether an unknown field probably has the new text. Ignoring it would delete the config.
+/// Whether an unknown field probably contains the new content. Ignoring it would delete the config.
 fn is_meant_as_content(name: &str) -> bool {
     let name = name.to_lowercase();
     (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)

@@ -40,7 +40,7 @@ fn export(call: Call<'_>) -> Result<Answer> {
     archive(&call, Form::V2)
 }
 
-/// As [`export`], with the ids in a form. Thousands of them are too long for a GET request.
+/// Like [`export`], with the IDs in a form. Thousands of IDs are too long for a GET request.
 fn export_chosen(call: Call<'_>) -> Result<Answer> {
     let ids = call.params.list(&["ids"]);
     if ids.is_none_or(|ids| ids.trim().is_empty()) {
@@ -49,7 +49,7 @@ fn export_chosen(call: Call<'_>) -> Result<Answer> {
     archive(&call, Form::V2)
 }
 
-/// Exports the configs whose ids are in `ids`, or else those that match the query.
+/// Exports the configs whose IDs are in `ids`, or else those that match the query.
 pub(super) fn archive(call: &Call<'_>, form: Form) -> Result<Answer> {
     let params = &call.params;
     let text = |names: &[&str]| params.any(names).unwrap_or_default();
@@ -100,7 +100,7 @@ fn valid(namespace: Option<&str>) -> Result<NamespaceId> {
     Ok(NamespaceId::from(namespace))
 }
 
-/// Parses the options of an import and checks that the caller has the whole namespace.
+/// Parses the options of an import and checks that the caller has permission for the whole namespace.
 fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
     let caller = call.routed_caller()?;
     let everything = Resource::all(Kind::Config, namespace.as_str());
@@ -128,7 +128,7 @@ fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
     })
 }
 
-/// Why nothing could be imported. All API versions answer with status 200 and a code.
+/// Reason why nothing could be imported. All API versions respond with status 200 and a code.
 #[derive(Clone, Copy)]
 enum Nothing {
     NoNamespace,
@@ -138,7 +138,7 @@ enum Nothing {
     NotChosen,
 }
 
-/// The answer if nothing could be imported or copied.
+/// The response if nothing could be imported or copied.
 fn nothing(dialect: Dialect, why: Nothing, data: Value) -> Reply {
     let (code, message) = match (dialect, why) {
         (Dialect::V3, Nothing::NoNamespace) => (22_001, "namespace not exist"),
@@ -155,7 +155,7 @@ fn nothing(dialect: Dialect, why: Nothing, data: Value) -> Reply {
     coded(dialect, code, message, data)
 }
 
-/// The answer to a complete import or copy. `message` is shown in v1.
+/// The response to a completed import or copy. `message` is shown in v1.
 fn done(dialect: Dialect, message: &'static str, done: &Transferred, release: Option<u64>) -> Reply {
     let mut data = data(done);
     if let Some(id) = release {
@@ -172,7 +172,7 @@ fn coded(dialect: Dialect, code: i32, message: &'static str, data: Value) -> Rep
     reply::json_with(StatusCode::OK, dialect.content_type(), &body)
 }
 
-/// Lists are left out if they are empty.
+/// The `data` field of the response. Empty lists are omitted.
 fn data(done: &Transferred) -> Value {
     let mut data = json!({"succCount": done.written, "skipCount": done.skipped.len()});
     let lists = [
@@ -204,7 +204,7 @@ fn add_unrecognized(data: &mut Value, names: &[String]) {
     }
 }
 
-/// Imports the configs of a file. With `dryRun=true`, only says what would happen.
+/// Imports the configs of a file. With `dryRun=true`, only reports what would happen.
 pub(super) fn import(call: Call<'_>) -> Result<Answer> {
     let (target, dialect) = (target(&call, namespace(&call)?)?, call.route.dialect);
     let large = call.request.upload.clone().filter(|upload| !upload.is_empty());

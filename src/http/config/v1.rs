@@ -30,7 +30,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v2/cs/config/searchDetail" ConfigList       Log     V2       search_by_content;
 };
 
-/// GET: reads a config, unless a marker requests a list, the details, or the beta variant.
+/// GET: reads a config, unless a marker requests a list, the details, or the beta version.
 fn get(call: Call<'_>) -> Result<Answer> {
     if let Some(form) = names::export(&call.params) {
         return transfer::archive(&call, form);
@@ -74,7 +74,7 @@ fn publish(call: Call<'_>) -> Result<Answer> {
     publishing::publish(call)
 }
 
-/// GET `/v2/cs/config/searchDetail`: a search whose mode is optional. The answer has the format of v1.
+/// GET `/v2/cs/config/searchDetail`: a search whose mode is optional. The response has the v1 format.
 fn search_by_content(call: Call<'_>) -> Result<Answer> {
     search(&call, call.params.get("search").unwrap_or("blur"))
 }
@@ -88,7 +88,7 @@ fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
     };
     let name = names::config(params);
     let visible = call.visible(Kind::Config, Some(&NamespaceId::from(name.namespace)))?;
-    // Wildcards are allowed in group and data id, but the namespace must be a valid id.
+    // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     Name {
         group: None,
         data_id: None,

@@ -99,7 +99,7 @@ fn detail(detail: &Detail) -> Value {
     Value::Object(fields.flatten().filter(is_shown).collect())
 }
 
-/// GET: a config. If it does not exist, consoles get an empty answer instead of an error.
+/// GET: a config. If it does not exist, consoles get an empty response instead of an error.
 fn get(call: Call<'_>) -> Result<Answer> {
     let (key, console) = (call.config()?, call.is_for_console());
     call.reply_blocking(move |services| match super::reading::detail(services, &key)? {
@@ -133,7 +133,7 @@ pub(super) fn publish(call: Call<'_>) -> Result<Answer> {
     publishing::publish(call)
 }
 
-/// GET `/beta`: the beta variant. Consoles also get the type of the normal version.
+/// GET `/beta`: the beta version. Consoles also get the type of the stable version.
 fn beta(call: Call<'_>) -> Result<Answer> {
     let (key, console) = (call.config()?, call.is_for_console());
     call.reply_blocking(move |services| {
@@ -153,7 +153,7 @@ fn beta(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// `grayRule`, a JSON text inside the JSON answer.
+/// `grayRule`, a JSON string inside the JSON response.
 #[derive(Debug, Serialize)]
 struct RuleJson<'a> {
     r#type: &'a str,
@@ -162,7 +162,7 @@ struct RuleJson<'a> {
     priority: i32,
 }
 
-/// The rule of a variant, as JSON text.
+/// The rule of a gray version, as a JSON string.
 pub(super) fn rule(rule: &GrayRule) -> String {
     let rule = RuleJson {
         r#type: rule.kind.as_str(),
@@ -173,7 +173,7 @@ pub(super) fn rule(rule: &GrayRule) -> String {
     serde_json::to_string(&rule).unwrap_or_default()
 }
 
-/// The author is left out here, as recorded from Nacos.
+/// A gray version as JSON. The author is omitted, as recorded from Nacos.
 pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
     let AttributesJson {
         r#type: _,
@@ -205,7 +205,7 @@ pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
         "grayName": &*gray.name,
         "grayRule": rule(&gray.rule),
     });
-    // Nacos does not have these here. Consoles send them back with the next text.
+    // Nacos does not return these fields here. Consoles send them back with the next publish.
     let more = [("use", purpose), ("effect", effect)];
     let more = more
         .into_iter()
@@ -226,9 +226,9 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// GET `/names`: group, data id, type and MD5 of each config that `/list` would return, as an array on a line of its own.
-/// With `attributes=true` also all attributes. With `ignoreCase=true`, capital and small letters in group and data id are
-/// the same. For tools that list or compare everything.
+/// GET `/names`: group, Data ID, type and MD5 of each config that `/list` would return, as one array per line. With
+/// `attributes=true`, also all attributes. With `ignoreCase=true`, group and Data ID are matched case-insensitively.
+/// Intended for tools that list or compare all configs.
 fn names(call: Call<'_>) -> Result<Answer> {
     let mut query = query(&call.params)?;
     let name = names::config(&call.params);
@@ -274,7 +274,7 @@ fn query(params: &Params<'_>) -> Result<Query> {
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
     let name = names::config(params);
-    // Wildcards are allowed in group and data id, but the namespace must be a valid id.
+    // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     Name {
         namespace: name.namespace,
         ..Name::default()
@@ -316,7 +316,7 @@ fn read(call: Call<'_>) -> Result<Answer> {
 
 fn show_to_client(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
-        // Status 200 as recorded from Nacos, so that no proxy replaces the answer by its own error page.
+        // Status 200 as recorded from Nacos, so that no proxy replaces the response with its own error page.
         return Ok(coded(StatusCode::OK, 20_004, "resource not found", Value::Null));
     };
     let fields = ReadJson::from(&reading);
@@ -337,7 +337,7 @@ struct ReadJson<'a> {
     error_code: u16,
     message: Option<()>,
     request_id: Option<()>,
-    /// Left out for a large content, which is added in its encoded form.
+    /// Omitted for large content, which is added pre-encoded.
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<std::borrow::Cow<'a, str>>,
     encrypted_data_key: &'a str,

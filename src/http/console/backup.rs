@@ -1,4 +1,4 @@
-//! Backups: downloads, the state of automatic backups, and the address that scripts for r-nacos use.
+//! Backups: downloads, the status of automatic backups, and the route that r-nacos scripts use.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use domain::model::date_time;
 use engine::clock;
 use engine::error::Result;
 
-/// Maximum size of the answer, so that the client can check for free space first.
+/// Header with the maximum size of the response, so that the client can check for free space first.
 const BYTES_MAX: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
 
 #[rustfmt::skip]
@@ -27,8 +27,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/rnacos/backup"             Open  Nothing Plain with_token;
 };
 
-/// The whole replicated state in one file. `secrets=false` leaves out every secret. `users=false` also leaves out users,
-/// their permissions and the audit log.
+/// The entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also omits users, their
+/// permissions and the audit log.
 fn backup(call: Call<'_>) -> Result<Answer> {
     let scope = BackupScope {
         users: call.params.flag("users")?.unwrap_or(true),

@@ -53,8 +53,8 @@ fn trends(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move { Ok(services.cluster.trends_everywhere(day).await) })
 }
 
-/// Clients connected over gRPC to any node. With `part`, only those whose address, application, version or id contains
-/// it.
+/// Clients connected over gRPC to any node. With `part`, only those whose address, application, version or ID contains
+/// that substring.
 fn clients(call: Call<'_>) -> Result<Answer> {
     let part = call.params.get("part").map(str::trim).unwrap_or_default();
     let (part, services) = (part.to_owned(), Arc::clone(call.services));

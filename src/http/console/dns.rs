@@ -1,4 +1,4 @@
-//! The name of a service in DNS, or why it has none.
+//! The DNS name of a service, or the reason why it has none.
 
 use serde_json::{Value, json};
 

@@ -42,7 +42,8 @@ pub(super) struct File {
 }
 
 fn index(call: Call<'_>) -> Result<Answer> {
-    // The page names its files relative to itself. From `/nacos` they would lack the prefix by which a proxy forwards.
+    // The page references its files by relative paths. From `/nacos`, they would be missing the prefix that a proxy
+    // forwards.
     if call.request.uri.path() == "/nacos" {
         let query = call.request.uri.query().map(|query| format!("?{query}"));
         let target = HeaderValue::try_from(format!("nacos/{}", query.unwrap_or_default()));

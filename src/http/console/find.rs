@@ -1,4 +1,4 @@
-//! Searches of the console for configs, services, machines and entries of the AI registry in all namespaces.
+//! Console searches for configs, services, machines and AI registry entries across all namespaces.
 
 use std::cell::Cell;
 
@@ -32,9 +32,9 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/machines" NamingList Registry V3 machines;
 };
 
-/// Maximum size of one text in the results of a search, in bytes. The console scans each for passwords.
+/// Maximum size of one config's content in search results, in bytes. The console scans each for passwords.
 const TEXT_BYTES_MAX: usize = 256 << 10;
-/// Maximum size of all texts in these results, in bytes. Further results have none.
+/// Maximum total size of the contents in search results, in bytes. Additional results have no content.
 const TEXTS_BYTES_MAX: usize = 4 << 20;
 
 fn text(params: &Params<'_>, name: &str) -> String {
@@ -50,7 +50,7 @@ pub(super) fn one_namespace(params: &Params<'_>) -> Option<NamespaceId> {
     id.map(|id| NamespaceId::from(Some(id)))
 }
 
-/// Whether a list leaves out the configs that store MCP servers and agents.
+/// Whether a list omits the configs that store MCP servers and agents.
 pub(super) fn without_ai(params: &Params<'_>) -> Result<bool> {
     Ok(params.flag("withoutAi")?.unwrap_or(false))
 }
@@ -67,7 +67,8 @@ pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<N
     }
 }
 
-/// `withText=true` adds the texts that `content` was found in: a line alone does not tell whether it is part of a password.
+/// Searches configs. `withText=true` adds the full content in which `content` was found, because a single line does not
+/// show whether it is part of a password.
 fn configs(call: Call<'_>) -> Result<Answer> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let one = one_namespace(params);
@@ -99,7 +100,7 @@ fn configs(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// `room`: the size of the texts that still fit, in bytes.
+/// `room` is the remaining budget for contents, in bytes.
 fn config(hit: &Hit, room: &Cell<usize>) -> Value {
     let (entry, key) = (&hit.entry, &hit.entry.key);
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(TEXT_BYTES_MAX);
@@ -126,7 +127,7 @@ fn config(hit: &Hit, room: &Cell<usize>) -> Value {
     })
 }
 
-/// MCP servers, agents, prompts and skills whose names contain `name`. `kind` chooses one of the four.
+/// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
 fn ai(call: Call<'_>) -> Result<Answer> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let (one, name) = (one_namespace(params), SearchText::part(&text(params, "name"))?);
@@ -192,16 +193,16 @@ fn services(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// A page of services, and what concerns all that were found.
+/// A page of services, with totals over all matches.
 #[derive(Debug, Serialize)]
 struct SummaryJson<Found> {
     #[serde(flatten)]
     found: Found,
     /// Number of services with problems; they come first.
     troubled: usize,
-    /// Number of all their instances.
+    /// Total number of instances of these services.
     instances: usize,
-    /// Number of instances that were taken out of service.
+    /// Number of instances that were taken offline.
     out: usize,
 }
 
@@ -212,7 +213,7 @@ fn service(services: &Services, listed: &Listed) -> Value {
         "name": listed.service.name(),
         "clusters": listed.tally.clusters,
         "instances": listed.tally.instances,
-        // Callers do not get those that were taken out.
+        // Instances that were taken offline are not returned to clients.
         "healthy": listed.tally.serving,
         "failing": listed.tally.failing(),
         "out": listed.tally.out,
@@ -225,8 +226,8 @@ fn service(services: &Services, listed: &Listed) -> Value {
     shown
 }
 
-/// Instances of all services at an address. With `exact=true` a part of an address matches nothing. With `out=true` only
-/// instances that were taken out of service, also without an address.
+/// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
+/// instances that were taken offline; the address is then optional.
 fn machines(call: Call<'_>) -> Result<Answer> {
     let address = text(&call.params, "address");
     let only_out = call.params.flag("out")?.unwrap_or(false);

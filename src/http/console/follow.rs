@@ -1,4 +1,4 @@
-//! Following another registry.
+//! Routes for syncing with a remote registry.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Maximum size of a request that writes the sync base.
 const BASE_BYTES_MAX: usize = 4 << 20;
 
-/// What is followed, and how far; `null` if nothing is.
+/// The current sync and its progress; `null` if there is none.
 fn status(call: Call<'_>) -> Result<Answer> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
@@ -74,7 +74,7 @@ fn merge_bases(call: Call<'_>) -> Result<Answer> {
     call.done_after(async move { follow.merge_bases(&aliases, registry).await }, true)
 }
 
-/// What [`begin`] would write at first with the same parameters.
+/// Previews the initial writes of [`begin`] with the same parameters.
 fn plan(call: Call<'_>) -> Result<Answer> {
     let (task, options) = task(&call)?;
     let parts = Arc::clone(&call.services.migration.follower);
@@ -87,10 +87,10 @@ fn begin(call: Call<'_>) -> Result<Answer> {
     call.done_after(async move { parts.begin(task, options, &caller).await }, true)
 }
 
-/// Parameters: `url`, and optionally `remoteUser`, `remotePassword`, `decrypt`, `configs` (`theirs` or `ours`: the side that wins),
-/// `namespaces` separated by commas, `takeOver` and `ignoreBase`. With `readOnly=true`, the other registry is another site, and this
-/// cluster gets read-only copies of these namespaces. Version 0.3 named the login `username` and `password`, which is
-/// also tried as a login here.
+/// Parameters: `url`, and optionally `remoteUser`, `remotePassword`, `decrypt`, `configs` (`theirs` or `ours`: the side
+/// that wins), comma-separated `namespaces`, `takeOver` and `ignoreBase`. With `readOnly=true`, the remote registry is
+/// another site, and this cluster gets read-only copies of these namespaces. Version 0.3 named the credentials
+/// `username` and `password`, which are also tried as credentials for this server.
 fn task(call: &Call<'_>) -> Result<(Task, Options)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
@@ -132,7 +132,7 @@ fn task(call: &Call<'_>) -> Result<(Task, Options)> {
     Ok((task, options))
 }
 
-/// `action`: `pause`, `resume`, `confirm` (removals that wait) or `dismiss` (contents that have lost).
+/// `action`: `pause`, `resume`, `confirm` (pending removals) or `dismiss` (contents that lost a conflict).
 fn turn(call: Call<'_>) -> Result<Answer> {
     let action = call.params.get("action").ok_or(Error::missing("action"))?;
     let action = action.trim().to_owned();
@@ -154,19 +154,19 @@ fn turn(call: Call<'_>) -> Result<Answer> {
     )
 }
 
-/// What another site must know before it copies from this one.
+/// Information that another site needs before it copies from this one.
 fn site(call: Call<'_>) -> Result<Answer> {
     call.reply(call.services.migration.follow.site())
 }
 
-/// Who still uses the other registry.
+/// The clients that still use the remote registry.
 fn remaining(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move { services.migration.follow.remaining().await })
 }
 
-/// Ends following. With `force`, also if somebody still uses the other registry, if the sides differ, or if it does not
-/// answer.
+/// Ends the sync. With `force`, even if clients still use the remote registry, the two sides differ, or the remote
+/// registry does not respond.
 fn finish(call: Call<'_>) -> Result<Answer> {
     let force = call.params.flag("force")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());

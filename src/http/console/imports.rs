@@ -1,4 +1,4 @@
-//! Takes over what other registries hold.
+//! Imports data from other registries.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -25,12 +25,12 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Maximum number of items in a request.
 const ITEMS_MAX: usize = 10_000;
-/// Maximum length of another registry's address. It gets into the history of each config.
+/// Maximum length of a remote registry's address, which is recorded in the history of each config.
 const URL_BYTES_MAX: usize = 500;
 
-/// The body is a JSON list of items, and the answer has a result for each. Parameters: `policy` is `SKIP` (the default) or
-/// `OVERWRITE`; with `dryRun=true` nothing is written; `message` gets into the history of the configs; `source` is the
-/// address of the registry with which a sync base is recorded.
+/// The body is a JSON list of items, and the response has a result for each. Parameters: `policy` is `SKIP` (the
+/// default) or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the configs;
+/// `source` is the address of the registry for which a sync base is recorded.
 fn import(call: Call<'_>) -> Result<Answer> {
     let options = options(
         &call,
@@ -87,15 +87,15 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
     })
 }
 
-/// The import that a node of the cluster carries out, or has carried out; `null` if there was none.
+/// The running or most recent import on any node of the cluster; `null` if there was none.
 fn job(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move { Ok(services.migration.imports.status().await) })
 }
 
-/// Has this node read another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or a transfer file of r-nacos as
-/// `file`; `remoteUser` and `remotePassword`, or the backup token of r-nacos as `remoteToken`; `namespaces`, separated by
-/// commas; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
+/// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or an
+/// r-nacos transfer file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as `remoteToken`;
+/// comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
 fn begin(call: Call<'_>) -> Result<Answer> {
     let source = source(&call)?;
     let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
@@ -145,7 +145,7 @@ fn source(call: &Call<'_>) -> Result<Source> {
     source.map_err(|error| Error::Invalid(error.to_string()))
 }
 
-/// Ends the import. What it has written stays.
+/// Cancels the import. Data that was already written is kept.
 fn cancel(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.done_after(

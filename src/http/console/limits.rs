@@ -34,7 +34,8 @@ fn list(call: Call<'_>) -> Result<Answer> {
     ))
 }
 
-/// Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` after which it ends.
+/// Adds a limit. Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` until it
+/// expires.
 fn add(call: Call<'_>) -> Result<Answer> {
     let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
     let figure = |name| {
@@ -53,7 +54,7 @@ fn add(call: Call<'_>) -> Result<Answer> {
         requests: figure("requests")?,
         writes: figure("writes")?,
         connections: figure("connections")?,
-        // The list has the second spelling, so a script may send that.
+        // The list response uses the second spelling, so a script may send that.
         observes: (call.params.flag("observe")?.or(call.params.flag("observes")?)).unwrap_or(false),
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };

@@ -26,7 +26,7 @@ pub(super) struct WithLost<Services> {
     #[serde(flatten)]
     found: Services,
     lost: Vec<Value>,
-    /// Number of all lost services, also of those that are not in the list.
+    /// Total number of lost services, including those that are not in the list.
     lost_count: usize,
 }
 
@@ -63,7 +63,7 @@ fn lost_json(lost: &LostService, configs: &Visible) -> Value {
     })
 }
 
-/// Losses since `fromMs`, also those that have ended.
+/// Losses since `fromMs`, including those that have ended.
 fn losses(call: Call<'_>) -> Result<Answer> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
     let visible = call.visible(Kind::Naming, None)?;
@@ -81,7 +81,7 @@ fn loss(loss: &Loss, configs: &Visible) -> Value {
     shown
 }
 
-/// Somebody has seen it.
+/// Dismisses a loss that a user has acknowledged.
 fn dismiss(call: Call<'_>) -> Result<Answer> {
     let (service, services) = (call.service()?, Arc::clone(call.services));
     let dismissed = async move {
@@ -91,7 +91,7 @@ fn dismiss(call: Call<'_>) -> Result<Answer> {
     call.done_after(dismissed, "ok")
 }
 
-/// Removes the instances that are kept because their proxy has failed, and returns their number.
+/// Removes the instances that are retained because their proxy has failed, and returns their number.
 fn drop_kept(call: Call<'_>) -> Result<Answer> {
     let proxied = Arc::clone(&call.services.naming.proxied);
     call.reply_later(async move { Ok(proxied.drop_everywhere().await) })

@@ -17,7 +17,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/rnacos/instances" Checked Leader   V3 enable;
 };
 
-/// Maximum number of instances in a request. A search for a machine returns as many.
+/// Maximum number of instances in a request. A machine search returns at most the same number.
 const INSTANCES_MAX: usize = 1_000;
 /// Maximum time for which instances can be disabled, in seconds: a month.
 const SECONDS_MAX: i64 = 31 * 86_400;
@@ -34,7 +34,7 @@ struct Named {
     cluster_name: String,
 }
 
-/// Parameters: `enabled`, `instances` as a JSON list, and optionally the time in `seconds` after which the change ends.
+/// Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the change expires.
 fn enable(call: Call<'_>) -> Result<Answer> {
     let given = |name| {
         call.params

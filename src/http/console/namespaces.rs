@@ -1,4 +1,4 @@
-//! `/v3/console/rnacos/namespaces`: what is set for each namespace.
+//! `/v3/console/rnacos/namespaces`: per-namespace settings.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ fn list(call: Call<'_>) -> Result<Answer> {
     call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
 }
 
-/// `colour` sets the colour, or removes it if it is empty. `allow` and `forbid` are JSON lists of keys that may differ from
-/// now on, or no longer.
+/// `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON lists of keys to add to or remove
+/// from the keys that are allowed to differ.
 fn change(call: Call<'_>) -> Result<Answer> {
     let params = &call.params;
     let name = names::config(params);

@@ -1,4 +1,4 @@
-//! Who calls a service and what it uses, and the processes of applications.
+//! The callers and dependencies of a service, and the processes of applications.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Tally;
 use engine::error::Result;
 
-/// Maximum number of connections that are listed of processes which cannot be told apart.
+/// Maximum number of connections listed for processes that cannot be distinguished.
 const CONNECTIONS_MAX: usize = 100;
 
 #[rustfmt::skip]
@@ -26,7 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 fn neighbours(call: Call<'_>) -> Result<Answer> {
     let service = call.service()?;
     let naming = call.visible(Kind::Naming, None)?;
-    // Whoever may read no config at all sees the services all the same.
+    // A user who may not read any config still sees the services.
     let config = call
         .visible(Kind::Config, None)
         .unwrap_or_else(|_| Visible::nothing());
@@ -78,8 +78,8 @@ fn config(key: &ConfigKey) -> Value {
     json!({"namespaceId": key.public_namespace(), "groupName": key.group(), "dataId": key.data_id()})
 }
 
-/// A page of the clients that are connected over gRPC to any node, put together as processes. `part` as for the list of
-/// clients; with `id`, only the process that has this connection.
+/// A page of the clients connected over gRPC to any node, grouped into processes. `part` is as for the client list.
+/// With `id`, only the process that has this connection.
 fn all_processes(call: Call<'_>) -> Result<Answer> {
     let text = |name| {
         call.params

@@ -1,4 +1,4 @@
-//! `/v3/console/rnacos/services/notes`: what lists of services say beside the numbers.
+//! `/v3/console/rnacos/services/notes`: additional per-service information for service lists.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! What the console shows before a change: whether the user may make it, differences between namespaces, clients that
-//! would see a variant, and deleted configs. After it: which clients have the newest version.
+//! Information that the console shows before a change: the user's permissions, differences between namespaces, clients
+//! that a gray version would reach, and deleted configs. After a change, it shows which clients have the newest
+//! version.
 
 use std::sync::Arc;
 
@@ -100,7 +101,8 @@ fn end(row: &History) -> Value {
     })
 }
 
-/// Clients that listen to a config, and whether they have the newest version. Lists the `first` of them, late ones first.
+/// Clients that listen to a config, and whether they have the newest version. Lists up to `first` of them, outdated
+/// ones first.
 fn listeners(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
@@ -114,14 +116,14 @@ fn listeners(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Notifies the clients that do not have the newest version once more.
+/// Notifies again the clients that do not have the newest version.
 fn notify(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let services = Arc::clone(call.services);
     call.reply_later(async move { Ok(json!({"count": services.configs.listeners.notify_late(&key).await})) })
 }
 
-/// What the user may do with a config beside reading it.
+/// The user's permissions on a config, other than read.
 fn rights(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let write = call.permit(&Resource::config(&key), Action::Write).is_ok();
@@ -130,8 +132,8 @@ fn rights(call: Call<'_>) -> Result<Answer> {
     call.reply(json!({"write": write, "approvals": proposals.needed(&key), "emergency": emergency}))
 }
 
-/// Those of the given configs that the user may not write, for tools that write many. `configs` is a JSON list of pairs:
-/// group and data id. They need not exist.
+/// Returns those of the given configs that the user may not write, for tools that write in bulk. `configs` is a JSON
+/// list of pairs of group and Data ID. The configs need not exist.
 fn refused_writes(call: Call<'_>) -> Result<Answer> {
     let namespace = call.params.namespace().map(str::trim);
     domain::model::validate::namespace_id(namespace.unwrap_or_default())
@@ -151,7 +153,7 @@ fn refused_writes(call: Call<'_>) -> Result<Answer> {
     call.reply(refused)
 }
 
-/// Clients that would see a variant with this rule.
+/// Clients that a gray version with this rule would reach.
 fn reach(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let kind = required(&call.params, "grayType")?.to_owned();

@@ -1,4 +1,4 @@
-//! The session of the web console: who uses it, and the end of a login.
+//! The web console session: the current user, and logout.
 
 use std::sync::Arc;
 
@@ -16,16 +16,16 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/rnacos/session" Open Nothing V3 end;
 };
 
-/// The user of the console with its permissions, and whether a login or a first administrator is needed. With `active=true`, the user has
-/// just worked with the console, and the login is renewed when half of its time is over.
+/// The console user with their permissions, and whether a login or a first administrator is required. With
+/// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
 fn session(call: Call<'_>) -> Result<Answer> {
     let token = cookie::token(call.services, call.request).map(str::to_owned);
     let (services, from) = (Arc::clone(call.services), guard::address(call.request));
     let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
     Ok(Answer::later(async move {
-        // A node that has just started learns of its users from the log. Without a majority it answers with what it
-        // knows, so that operators can see the state of the cluster.
+        // A node that has just started loads its users from the log. Without a quorum it responds from local state, so
+        // that operators can see the state of the cluster.
         let _late = services.cluster.readiness.wait_until_log_readable().await;
         let credentials = Credentials {
             token: token.as_deref(),
@@ -33,7 +33,7 @@ fn session(call: Call<'_>) -> Result<Answer> {
         };
         let access = &services.access;
         let mut who = access.identify(&credentials, from).await;
-        // The login may have come through another node a moment ago.
+        // The user may have just logged in through another node.
         if let Err(denied) = who
             && access.has_news(&credentials, denied).await
         {
@@ -58,7 +58,7 @@ fn session(call: Call<'_>) -> Result<Answer> {
             "healthChecks": services.naming.registry.health_checks().to_string(),
         });
         if !is_administrator {
-            // The console offers only what the user may do.
+            // The console offers only the actions that the user is permitted.
             session["permissions"] = json!(access.rules_of(&who));
         }
         let node = &services.node;

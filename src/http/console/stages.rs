@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 stages;
 };
 
-/// Maximum size of the texts in an answer, in bytes. Further cells have none.
+/// Maximum total size of the contents in a response, in bytes. Additional cells have no content.
 const TEXT_BYTES_MAX: usize = 4 << 20;
 
 const NAMES: [(&str, Agreement); 5] = [
@@ -30,7 +30,7 @@ const NAMES: [(&str, Agreement); 5] = [
     ("unknown", Agreement::Unknown),
 ];
 
-/// `withText=true` adds the texts of configs that are not the same everywhere.
+/// `withText=true` adds the contents of configs that differ between namespaces.
 fn stages(call: Call<'_>) -> Result<Answer> {
     let page = page_v3(&call.params)?;
     let with_text = call.params.flag("withText")?.unwrap_or(false);
@@ -94,7 +94,7 @@ struct StagesJson<'a, Configs> {
     configs: Configs,
 }
 
-/// `room`: the size of the texts that still fit, in bytes.
+/// `room` is the remaining budget for contents, in bytes.
 fn config(row: &StagesOfConfig, room: &Cell<usize>) -> Value {
     let agreement = row.agreement();
     let state = NAMES.iter().find(|(_, one)| *one == agreement);

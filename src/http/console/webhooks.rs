@@ -1,4 +1,4 @@
-//! Webhooks: systems that are told of changes.
+//! Webhooks: external systems that are notified of changes.
 
 use std::sync::Arc;
 
@@ -64,7 +64,7 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
     })
 }
 
-/// The answer is the only one that has the secret.
+/// Adds a webhook. Only this response contains the secret.
 fn add(call: Call<'_>) -> Result<Answer> {
     let change = wanted(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -92,7 +92,7 @@ fn remove(call: Call<'_>) -> Result<Answer> {
     )
 }
 
-/// Sends again after the server has given up. With `skip=true`, the changes until now are left out.
+/// Resumes delivery after the server has given up. With `skip=true`, pending changes are skipped.
 fn resume(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
@@ -103,7 +103,7 @@ fn resume(call: Call<'_>) -> Result<Answer> {
     )
 }
 
-/// Sends a message, and returns what the receiver has answered.
+/// Sends a test message and returns the receiver's response.
 fn test(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
     let services = Arc::clone(call.services);

@@ -30,7 +30,7 @@ pub(super) fn announced(headers: &HeaderMap) -> Option<usize> {
     length.to_str().ok()?.parse().ok()
 }
 
-/// Reason for which a request is not read completely.
+/// Reason why a request body is rejected before it is read completely.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BodyRefusal {
     status: StatusCode,
@@ -42,7 +42,7 @@ pub(super) fn refusal(status: StatusCode, text: &'static str) -> BodyRefusal {
 }
 
 impl BodyRefusal {
-    /// The answer in the format of the route, or as text if there is none.
+    /// The error response in the format of the route, or as plain text if no route matches.
     pub(super) fn answer(self, found: RouteMatch) -> Reply {
         match found {
             RouteMatch::Route(_, route, _) => route.dialect.refuse(self.status, self.text),
@@ -75,7 +75,7 @@ pub(super) async fn read_body(
     }
     let expected = announced.unwrap_or(BODY_BYTES_MAX);
     let _room = if expected > BODY_SMALL_BYTES_MAX {
-        // Each permit stands for a byte. 32 MiB fit into u32.
+        // Each permit stands for one byte. 32 MiB fits into u32.
         match BODIES.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
             Ok(room) => Some(room),
             Err(_) => {
@@ -113,7 +113,8 @@ pub(super) async fn read_body(
     Ok(if whole.is_empty() { first } else { whole.freeze() })
 }
 
-/// The next frame, or a refusal if it does not arrive in time. Usually it is there already, and no timer is needed.
+/// The next frame, or a rejection if it does not arrive in time. Usually it has already arrived, and no timer is
+/// needed.
 pub(super) async fn next_frame(
     body: &mut Incoming,
 ) -> std::result::Result<Option<Frame<Bytes>>, BodyRefusal> {

@@ -46,7 +46,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
 
-/// Serves a connection until it ends. After `shutdown`, it ends with the present request.
+/// Serves a connection until it ends. After `shutdown`, it ends once the current request completes.
 pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
     peer: SocketAddr,
@@ -69,7 +69,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         .max_buf_size(READ_BUFFER_BYTES_MAX)
         .header_read_timeout(None);
     let mut connection = pin!(hyper.serve_connection(io, service));
-    // Errors of a connection are caused by the client or the network. Errors of requests were answered and counted.
+    // Connection errors are caused by the client or the network. Request errors have already been sent and counted.
     tokio::select! {
         biased;
         ended = connection.as_mut() => {
@@ -84,7 +84,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     drop(connection.await);
 }
 
-/// Reads, routes, answers and counts one request.
+/// Reads, routes, handles and counts one request.
 async fn exchange_one(
     services: &Arc<Services>,
     exchange: &Exchange,
@@ -178,7 +178,7 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// Checks the limits for line and headers.
+/// Checks the limits for the request line and headers.
 fn admit(
     head: &http::request::Parts,
     long_query: Option<LongQuery>,
@@ -228,7 +228,7 @@ async fn read_form(
     Ok((rest, Some(upload)))
 }
 
-/// The answer to a request whose handler has failed. `rights` are given if the handler has checked them.
+/// The response to a request whose handler has failed. `rights` is set if the handler has checked permissions.
 fn failed(route: &Route, path: &str, rights: Option<&Rights>, error: &Error) -> Reply {
     let Error::Denied(denied) = *error else {
         return failure(route.dialect, error);
@@ -239,7 +239,7 @@ fn failed(route: &Route, path: &str, rights: Option<&Rights>, error: &Error) -> 
     guard::refusal(route, path, denied)
 }
 
-/// Calls the handler of a route, unless the registry refuses such requests now.
+/// Calls the handler of a route, unless the registry currently rejects such requests.
 fn handle(call: Call<'_>) -> Result<Answer> {
     let route = call.route;
     if route.needs == Needs::Registry
@@ -281,7 +281,7 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
         authorization,
     };
     refusal = refusal.or_else(|| crate::http::cross_site::refusal(&call));
-    // A flood without permission is slowed down like any other. Boxed, because few requests need it.
+    // A flood of unauthorized requests is throttled like any other. Boxed, because few requests need it.
     let admission = &services.clients.admission;
     if admission.is_needed() {
         let waited = Box::pin(turn::wait(&call, seat, tally)).await;

@@ -1,8 +1,8 @@
-//! An HTTP port from the moment at which it is open.
+//! Accepts connections on an HTTP port from the moment it is bound, including during startup.
 //!
-//! A node can wait for its cluster for any time. Until it has started, probes are answered here: it lives, and it is not
-//! ready for a reason that they are told. Other requests wait for the start, which usually takes a moment. If it takes
-//! longer, they get 503 with the reason.
+//! A node may wait for its cluster indefinitely. Until it has started, this module handles probes: the node is live,
+//! but not ready, and the response gives the reason. Other requests wait for startup, which is usually brief. If it
+//! takes longer, they get 503 with the reason.
 
 use std::convert::Infallible;
 use std::io;
@@ -28,23 +28,25 @@ use engine::error::Error;
 use engine::shutdown::Shutdown;
 use engine::tls::{HANDSHAKE, Tls};
 
-/// Maximum number of connections during the start. Further ones wait in the queue of the system.
+/// Maximum number of connections during startup. Additional ones wait in the listen backlog.
 const CONNECTIONS_MAX: usize = 512;
-/// Maximum number of them that wait for the start. Further ones get 503 at once, so that probes find room.
+/// Maximum number of connections that wait for startup. Additional ones get 503 immediately, so that slots remain for
+/// probes.
 const WAITING_MAX: usize = 256;
-/// Time for which a request waits for the start. A founder with a cluster token listens for 5 s.
+/// How long a request waits for startup. A bootstrapping node with a cluster token listens for 5 s.
 const START_WITHIN: Duration = Duration::from_secs(10);
-/// The same with TLS, which hides whether the request is a probe. Probes of Kubernetes wait for 1 s.
+/// How long a TLS request waits for startup. TLS hides whether the request is a probe, and Kubernetes probes time out
+/// after 1 s.
 const START_WITHIN_FOR_TLS: Duration = Duration::from_millis(500);
-/// Time limit for a client to send its request, and again to take the answer.
+/// Timeout for a client to send its request, and again to read the response.
 const CLIENT_WITHIN: Duration = Duration::from_secs(5);
 
-/// The start of a node as its HTTP ports see it.
+/// The startup state of a node, as seen by its HTTP ports.
 #[derive(Debug)]
 pub struct Startup {
     /// Why the node does not serve yet, as a sentence for operators; `None` once it does.
     reason: watch::Sender<Option<String>>,
-    /// Connections that have arrived early. Each ends within its time limits.
+    /// Tasks of connections that arrived during startup. Each ends within its timeouts.
     tasks: Shutdown,
 }
 
@@ -58,12 +60,12 @@ impl Default for Startup {
 }
 
 impl Startup {
-    /// Notes what the node does or waits for now.
+    /// Records what the node is currently doing or waiting for.
     pub fn set(&self, reason: &str) {
         self.reason.send_replace(Some(reason.to_owned()));
     }
 
-    /// Lets the waiting requests in.
+    /// Marks startup as complete and admits the waiting requests.
     pub fn finish(&self) {
         self.reason.send_replace(None);
     }
@@ -71,7 +73,7 @@ impl Startup {
 
 type Accepted = (TcpStream, SocketAddr);
 
-/// A listener, with the connections that have waited for the start.
+/// A listener, with the connections that waited for startup.
 #[derive(Debug)]
 pub struct Entrance {
     listener: TcpListener,
@@ -82,7 +84,7 @@ pub struct Entrance {
 }
 
 impl Entrance {
-    /// Takes an open port.
+    /// Wraps a bound listener.
     pub fn new(listener: TcpListener, port: Port) -> Entrance {
         let (admit, admitted) = mpsc::channel(CONNECTIONS_MAX);
         Entrance {
@@ -103,10 +105,10 @@ impl Entrance {
         }
     }
 
-    /// Takes the connections of a node that has not started yet.
+    /// Handles the connections of a node that has not started yet.
     ///
     /// # Cancel safety
-    /// If the future is dropped, accepted connections are still answered or admitted.
+    /// If the future is dropped, accepted connections still get a response or are admitted.
     pub async fn answer_probes(&self, startup: &Startup, tls: Option<&Arc<Tls>>) -> Infallible {
         loop {
             let permit = Arc::clone(&self.connections).acquire_owned().await;
@@ -130,7 +132,7 @@ impl Entrance {
     }
 }
 
-/// A connection that has arrived before the start.
+/// A connection that arrived before startup completed.
 struct Early {
     reason: watch::Receiver<Option<String>>,
     tls: Option<Arc<Tls>>,
@@ -173,7 +175,7 @@ fn is_probe(head: &[u8]) -> bool {
     matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if probe_while_starting(route, "").is_some())
 }
 
-/// Answers one request, and closes the connection.
+/// Responds to one request and closes the connection.
 async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, reason: &str) -> io::Result<()> {
     let service = service_fn(|request: http::Request<hyper::body::Incoming>| {
         let reply = reply_to(request.method(), request.uri().path(), reason);

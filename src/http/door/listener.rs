@@ -22,24 +22,24 @@ use engine::open_files::{OpenFile, OpenFiles, Protocol};
 use engine::shutdown::Shutdown;
 use engine::tls::{HANDSHAKE, Tls};
 
-/// Pause after a failed accept. The usual cause is a lack of file descriptors.
+/// Delay after a failed accept. The usual cause is running out of file descriptors.
 pub(super) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
-/// Minimum interval between two log lines about refused connections.
+/// Minimum interval between two log lines about rejected connections.
 const COMPLAINT_EVERY: Duration = Duration::from_secs(60);
-/// Answer to connections beyond the maximum number.
+/// Response to connections beyond the limit.
 const REFUSAL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: text/plain;charset=UTF-8\r\n\
     content-length: 39\r\nretry-after: 1\r\nconnection: close\r\n\r\ntoo many connections: nothing was done.";
 
-/// Answer to requests in clear text if TLS is required.
+/// Response to plaintext requests if TLS is required.
 const TLS_DEMAND: &[u8] = b"HTTP/1.1 426 Upgrade Required\r\ncontent-type: text/plain;charset=UTF-8\r\n\
     content-length: 40\r\nupgrade: TLS/1.2\r\nconnection: upgrade, close\r\n\r\nuse HTTPS: this node refuses clear text.";
-/// Limits for reading the rest of such a request.
+/// Limits for draining the rest of a rejected plaintext request.
 const UNREAD_BYTES_MAX: u64 = 1 << 20;
 const UNREAD_WITHIN: Duration = Duration::from_secs(2);
 
-/// Serves HTTP on a listener, and also HTTPS if `tls` is given, until `shutdown` begins. Then no connection is accepted
-/// any more, and each open one ends after its present request ([`Shutdown::drained`] waits for them). All ports share
-/// `files`.
+/// Serves HTTP on a listener, and also HTTPS if `tls` is given, until `shutdown` is triggered. After that, no
+/// connections are accepted, and each open one closes after its current request ([`Shutdown::drained`] waits for them).
+/// All ports share `files`.
 ///
 /// # Cancel safety
 /// If the future is dropped, no more connections are accepted; open ones continue.
@@ -54,7 +54,7 @@ pub async fn serve(
     let port = listener.port;
     let mut stop = std::pin::pin!(shutdown.begun());
     for turn in (0..ACCEPTS_PER_TURN).rev().cycle() {
-        // In a storm, connections wait in the backlog of the system, which costs nothing.
+        // During a connection storm, connections wait in the listen backlog, which costs nothing.
         if turn == 0 {
             tokio::task::yield_now().await;
         }
@@ -88,7 +88,7 @@ pub async fn serve(
                 continue;
             }
         };
-        // Answers are written in one piece. Without this option, the kernel could delay them until the client has
+        // Responses are sent in a single write. Without this option, the kernel could delay them until the client has
         // acknowledged earlier data.
         if socket.set_nodelay(true).is_err() {
             continue;
@@ -131,15 +131,15 @@ async fn serve_either(
     }
 }
 
-/// Answers a request in clear text, which may contain a password, and closes the connection.
+/// Rejects a plaintext request, which may contain a password, and closes the connection.
 async fn demand_tls(mut socket: TcpStream) {
     let answer = async {
         socket.write_all(TLS_DEMAND).await?;
         socket.shutdown().await?;
-        // If the request were left unread, the system would discard the answer.
+        // If the request were left unread, the OS would discard the response.
         tokio::io::copy(&mut (&mut socket).take(UNREAD_BYTES_MAX), &mut tokio::io::sink()).await
     };
-    // The client may have left, or goes on sending.
+    // The client may have disconnected, or may keep sending.
     let _answered = tokio::time::timeout(UNREAD_WITHIN, answer).await;
 }
 
@@ -165,7 +165,7 @@ struct Open {
 }
 
 impl Open {
-    /// Counts a new connection. If there are too many, the error says what the operator can do.
+    /// Counts a new connection. If there are too many, the error explains what the operator can do.
     fn new(services: &Arc<Services>, files: &Arc<OpenFiles>, peer: SocketAddr) -> Result<Open, String> {
         let file = files.take(Protocol::Http).ok_or_else(|| files.refusal())?;
         let connections_max = services.node.connections_max;
@@ -197,7 +197,7 @@ impl Drop for Open {
     }
 }
 
-/// Sends the reason to a refused client, if the socket accepts it without waiting.
+/// Sends the reason to a rejected client, if that is possible without blocking.
 fn refuse(socket: &TcpStream) {
     let _sent = socket.try_write(REFUSAL);
 }
@@ -210,7 +210,7 @@ fn is_the_clients_fault(error: &io::Error) -> bool {
     )
 }
 
-/// Limits log lines about refused connections to one per minute.
+/// Limits log lines about rejected connections to one per minute.
 #[derive(Debug, Default)]
 struct Complaints {
     next: Option<Instant>,
@@ -218,8 +218,8 @@ struct Complaints {
 }
 
 impl Complaints {
-    /// Records a refused connection. `Some` if a line must be logged now, with the number of connections that were not
-    /// logged since the last one, if there are any.
+    /// Records a rejected connection. Returns `Some` if a line must be logged now, with the number of connections
+    /// suppressed since the last line, if any.
     fn note(&mut self, now: Instant) -> Option<Option<u64>> {
         if self.next.is_some_and(|next| now < next) {
             self.silent += 1;

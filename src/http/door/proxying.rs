@@ -1,4 +1,4 @@
-//! Determines where a request comes from if there are proxies or address translators in between.
+//! Determines the origin of a request that passed through proxies or NAT.
 
 use std::net::IpAddr;
 
@@ -6,16 +6,16 @@ use http::HeaderMap;
 
 use domain::model::Subnet;
 
-/// What is known about the client of a request, apart from its connection.
+/// Information about the client of a request, apart from its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum Proxying {
-    /// The settings contain no trusted proxies. Headers with addresses are used but not trusted.
+    /// No trusted proxies are configured. Forwarding headers are used but not trusted.
     Unchecked,
     /// The client itself has opened the connection.
     Direct,
     /// A trusted proxy has opened the connection and reports this address of the client.
     Forwarded(IpAddr),
-    /// A trusted address without such a header has opened the connection: an address translator.
+    /// A trusted address opened the connection without a forwarding header: a NAT gateway.
     Translated,
 }
 

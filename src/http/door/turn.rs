@@ -1,4 +1,4 @@
-//! Asks the admission before a handler runs, while the node is under pressure or has limits.
+//! Runs admission control before a handler, while the node is under pressure or has limits configured.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::service::access::Identity;
 use crate::service::clients::admission::{Arrival, Client, Lifeline, Request, Seat};
 use crate::service::clients::busiest::Tally;
 
-/// Waits until a request may start, and returns the time that this has taken.
+/// Waits until a request is admitted, and returns the time spent waiting.
 ///
 /// # Errors
-/// The answer that refuses the request.
+/// The response that rejects the request.
 pub(super) async fn wait(call: &Call<'_>, seat: &Seat, tally: Tally) -> Result<Duration, Box<Reply>> {
     let (access, admission) = (&call.services.access, &call.services.clients.admission);
     let lifeline = lifeline(call).filter(|lifeline| admission.takes_lifeline(seat, *lifeline));
@@ -25,7 +25,7 @@ pub(super) async fn wait(call: &Call<'_>, seat: &Seat, tally: Tally) -> Result<D
         Identity::Nobody => access.bearer(guard::token(call), client.address).await,
         who => who.clone(),
     };
-    // An administrator must be able to log in, or he could shut himself out. Failed logins have a limit of their own.
+    // Administrators must be able to log in, or they could lock themselves out. Failed logins have a separate limit.
     let is_administrator = access.is_administrator(&who) || is_login(call.route);
     if lifeline.is_none()
         && !is_administrator
@@ -48,13 +48,13 @@ pub(super) async fn wait(call: &Call<'_>, seat: &Seat, tally: Tally) -> Result<D
         bytes: call.request.body.len(),
         tally,
     };
-    // A connection of HTTP/1 has one request at a time, so nobody waits for the end of this turn.
+    // An HTTP/1 connection has one request at a time, so no other request waits for this permit.
     let turn = admission.enter(seat, &arrival).await;
     turn.map(|turn| turn.waited)
         .map_err(|error| Box::new(failure(call.route.dialect, &error)))
 }
 
-/// Whoever is charged for a request.
+/// The client that a request is accounted to.
 pub(super) fn client(request: &crate::http::request::Request) -> Client {
     Client {
         address: guard::address(request),
@@ -62,12 +62,12 @@ pub(super) fn client(request: &crate::http::request::Request) -> Client {
     }
 }
 
-/// True for routes that change something.
+/// True for routes that write.
 pub(super) fn is_write(route: &Route) -> bool {
     route.verb != Verb::Get && route.access != Access::Open && route.path != "/v1/cs/configs/listener"
 }
 
-/// True for what a person needs in order to log in: the files of the console, its session, and the logins.
+/// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
 fn is_login(route: &Route) -> bool {
     let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
     let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
@@ -79,7 +79,7 @@ fn lifeline(call: &Call<'_>) -> Option<Lifeline> {
         verb, path, access, ..
     } = *call.route;
     let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
-    // Without logins nobody is an administrator, and a limit must still be removable.
+    // Without authentication there is no administrator, and a limit must still be removable.
     if (access == Access::Open && is_probe.iter().any(|part| path.contains(part)))
         || path.ends_with("/rnacos/limits")
     {

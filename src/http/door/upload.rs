@@ -1,5 +1,5 @@
 //! Uploads of files with many configs. They are too large for memory and are therefore written to an unnamed file in
-//! the data folder.
+//! the data directory.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -105,7 +105,7 @@ pub(super) async fn receive(
     Ok((rest.into(), Upload::new(file, bytes as u64)))
 }
 
-/// Writes on a thread that may block. Returns the file and the emptied buffer.
+/// Writes on a blocking thread. Returns the file and the emptied buffer.
 async fn write(mut file: File, mut bytes: Vec<u8>) -> io::Result<(File, Vec<u8>)> {
     let written = tokio::task::spawn_blocking(move || {
         file.write_all(&bytes)?;

@@ -6,11 +6,11 @@ use memchr::memmem;
 use super::{FILE, Part, end_of_line, parameter};
 use crate::http::form::Broken;
 
-/// Maximum number of bytes after a delimiter that decide whether it is one: two dashes, or a line break with a few
-/// blanks before it.
+/// Maximum lookahead after a possible delimiter that is needed to confirm it: two dashes, or a few spaces and a line
+/// break.
 const BEHIND_DELIMITER: usize = 16;
 
-/// Position of the last received byte.
+/// The section of the body that contains the last received byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BodySection {
     /// Within the headers of a part, or before the first part.
@@ -21,7 +21,7 @@ enum BodySection {
     File,
 }
 
-/// Processes a body in pieces.
+/// Extracts the file from a body that arrives in chunks.
 #[derive(Debug)]
 pub(in crate::http) struct Cutter {
     /// A line break, two dashes and the boundary.
@@ -34,7 +34,7 @@ pub(in crate::http) struct Cutter {
 }
 
 impl Cutter {
-    /// For a body with this `Content-Type`.
+    /// Creates an extractor for a body with this `Content-Type`.
     ///
     /// # Errors
     /// The header contains no boundary.
@@ -48,7 +48,7 @@ impl Cutter {
         })
     }
 
-    /// Processes the next piece and appends the bytes of the file to `file`.
+    /// Processes the next chunk and appends the bytes of the file to `file`.
     ///
     /// # Errors
     /// A part has no name.

@@ -131,8 +131,7 @@ fn broken_bodies_are_errors() {
     }
 }
 
-/// Values written according to the rules are parsed unchanged. If the bytes are damaged, parsing ends with fields or an
-/// error but never with a panic.
+/// Correctly encoded values are parsed unchanged. Corrupted input yields fields or an error, but never a panic.
 #[test]
 fn parts_come_back_and_damage_is_survived() {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
@@ -140,7 +139,7 @@ fn parts_come_back_and_damage_is_survived() {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         usize::try_from(state >> 33).expect("31 bits") % below
     };
-    // Parts of delimiters, so that the contents are similar to one.
+    // Fragments of delimiters, so that the contents resemble one.
     let pieces = [
         "\r\n", "--", "--b", "\r\n--", "b", ";", "\"", "=", "名", "a", "\r", "\n", " ",
     ];

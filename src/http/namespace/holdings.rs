@@ -1,4 +1,5 @@
-//! What a namespace has of each kind of stored thing. Commands that copy a namespace name from it what they leave behind.
+//! The number of stored items of each kind in a namespace. Commands that copy a namespace use it to report what they
+//! skip.
 
 use crate::http::answer::Answer;
 use crate::http::names;

@@ -40,7 +40,7 @@ impl From<Summary> for NamespaceJson {
             summary.description
         };
         NamespaceJson {
-            // The id of the default namespace is empty, because consoles and tools of Nacos 2 compare it to the empty
+            // The ID of the default namespace is empty, because consoles and tools of Nacos 2 compare it to the empty
             // string.
             namespace: summary.id.as_str().to_owned(),
             namespace_show_name: summary.name,
@@ -53,7 +53,7 @@ impl From<Summary> for NamespaceJson {
 }
 
 impl NamespaceJson {
-    /// A namespace in the format of v3: the default one has the id `public`.
+    /// A namespace in the v3 format, where the default namespace has the ID `public`.
     pub(super) fn with_public_id(summary: Summary) -> NamespaceJson {
         let id = summary.id.as_public_str().to_owned();
         let shown = NamespaceJson::from(summary);
@@ -66,13 +66,13 @@ impl NamespaceJson {
     }
 }
 
-/// Checks characters and length of an id. The Java server does this before anything else.
+/// Validates the characters and length of an ID. The Java server does this before anything else.
 pub(super) fn check_id(id: Option<&str>) -> Result<()> {
     let illegal = |invalid: validate::Invalid| Error::Illegal(invalid.to_string());
     id.map_or(Ok(()), validate::namespace_id).map_err(illegal)
 }
 
-/// GET: the list of namespaces, a single one (`show=all`), or whether an id is taken (`checkNamespaceIdExist=true`).
+/// GET: the list of namespaces, a single one (`show=all`), or whether an ID is taken (`checkNamespaceIdExist=true`).
 fn get(call: Call<'_>) -> Result<Answer> {
     let (services, params) = (call.services, &call.params);
     check_id(params.any(&["namespaceId", "customNamespaceId"]))?;
@@ -89,7 +89,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
     call.reply(all.collect::<Vec<_>>())
 }
 
-/// POST: creates a namespace. The answer is `false` if the id or the name is invalid or the id is taken.
+/// POST: creates a namespace. Responds with `false` if the ID or the name is invalid or the ID is taken.
 fn create(call: Call<'_>) -> Result<Answer> {
     let (services, params) = (call.services, &call.params);
     check_id(params.get("customNamespaceId"))?;

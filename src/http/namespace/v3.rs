@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/core/namespace/exist" NamespaceRead  Log     V3 exists;
 };
 
-/// Parameter for the id of a new namespace in requests of consoles.
+/// Parameter for the ID of a new namespace in console requests.
 const CUSTOM_ID: &str = "customNamespaceId";
 
 fn id(call: &Call<'_>) -> Result<String> {
@@ -38,7 +38,8 @@ fn get(call: Call<'_>) -> Result<Answer> {
     call.reply(NamespaceJson::with_public_id(namespace))
 }
 
-/// GET `/list`: all namespaces; with `uncreated=true` instead those in use that nobody has created.
+/// GET `/list`: all namespaces. With `uncreated=true`, instead lists the implicit ones, which are in use but were never
+/// created.
 fn list(call: Call<'_>) -> Result<Answer> {
     if call.params.get("uncreated") == Some("true") {
         return call.reply_blocking(|services| {
@@ -50,7 +51,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     call.reply(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
 }
 
-/// GET `/check`, `/exist`: whether an id is taken. Tools get the number of namespaces with this id instead.
+/// GET `/check`, `/exist`: whether an ID is taken. Tools get the number of namespaces with this ID instead.
 fn exists(call: Call<'_>) -> Result<Answer> {
     let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
     let name = if call.is_for_console() {
@@ -67,7 +68,7 @@ fn exists(call: Call<'_>) -> Result<Answer> {
     }
 }
 
-/// POST: creates a namespace. With an empty id, a random one is used. Consoles can leave the id out.
+/// POST: creates a namespace. If the ID is empty, a random one is generated. Consoles may omit the ID.
 fn create(call: Call<'_>) -> Result<Answer> {
     let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
     if id.is_none() && !call.is_for_console() {
@@ -79,7 +80,7 @@ fn create(call: Call<'_>) -> Result<Answer> {
     let (id, (name, description)) = (id.unwrap_or_default().to_owned(), texts(&call)?);
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
-        // Nacos checks the names of this route elsewhere, with another code.
+        // Nacos validates the names of this route elsewhere, with a different code.
         check_id(Some(id.trim()))?;
         validate::namespace_name(&name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     } else if is_too_long {

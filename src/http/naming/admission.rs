@@ -1,5 +1,5 @@
-//! Requests to the registry that are refused before anything is done: an operator has limited them, the node is still
-//! loading, or another node has sent them to the wrong one.
+//! Rejects registry requests up front if an operator has restricted them, the node is still loading, or another node
+//! has sent them to the wrong node.
 
 use http::{Method, StatusCode};
 
@@ -12,9 +12,9 @@ use engine::error::{Error, Result};
 /// Nacos node.
 const PEER_AGENT: &str = "Nacos-Server";
 
-/// Status and text if a request must be refused: an operator has limited it, or this node is still loading and cannot
-/// answer readers yet. Writes are accepted in that phase, because registrations are how the node learns of instances. `reads`
-/// comes from the route, because some reads use other methods than GET.
+/// Status and message if a request must be rejected: an operator has restricted it, or this node is still loading and
+/// cannot serve reads yet. Writes are accepted in that phase, because registrations are how the node learns of
+/// instances. `reads` comes from the route, because some reads use methods other than GET.
 pub(in crate::http) fn refused(
     services: &Services,
     request: &Request,
@@ -33,7 +33,7 @@ pub(in crate::http) fn refused(
             .path_and_query()
             .map_or(path, |target| target.as_str());
         let mut limited = switches.limited_url_map.iter();
-        // Routes also answer without the prefix.
+        // Routes are also served without the prefix.
         let is_meant =
             |beginning: &str| target.starts_with(beginning) || target.starts_with(without_context(beginning));
         if let Some((_, status)) = limited.find(|(beginning, _)| is_meant(beginning)) {
@@ -65,7 +65,7 @@ fn is_peer(request: &Request) -> bool {
     agent.is_some_and(|agent| agent.starts_with(PEER_AGENT))
 }
 
-/// Refuses a write that another node has sent to this one as the responsible one although it is not. Forwarding it
+/// Rejects a write that another node forwarded here although this node is not responsible for it. Forwarding it again
 /// could cause a loop.
 pub(super) fn no_loop(services: &Services, request: &Request, service: &ServiceKey) -> Result<()> {
     if is_peer(request) && !services.naming.registry.is_responsible(service) {

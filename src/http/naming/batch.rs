@@ -55,7 +55,7 @@ fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch)
     })
 }
 
-/// `unknown` replaces an id that earlier versions of Nacos had here.
+/// `unknown` replaces an ID that earlier versions of Nacos had here.
 fn name((place, kind): &(Endpoint, Kind)) -> String {
     let kind = match kind {
         Kind::Ephemeral => "ephemeral",
@@ -121,7 +121,7 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
     let places: HashSet<Endpoint> = places.collect::<Result<_>>()?;
     Ok(Chosen {
         kind,
-        // Without a list, all instances are meant.
+        // Without a list, the change applies to all instances.
         endpoints: (!places.is_empty()).then_some(places),
     })
 }

@@ -26,12 +26,12 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v2/ns/instance/beat" NamingWrite Registry V2       beat;
 };
 
-/// The beat was accepted.
+/// Result code: the heartbeat was accepted.
 const TAKEN: u32 = 10_200;
 /// The instance is unknown; the client must register it.
 const UNKNOWN: u32 = 20_404;
 
-/// Handles a light or a full beat. The answer is the same object in all API versions.
+/// Handles a light or a full heartbeat. The response is the same object in all API versions.
 fn beat(call: Call<'_>) -> Result<Answer> {
     let (services, params) = (call.services, &call.params);
     let service = call.service()?;
@@ -48,7 +48,7 @@ fn beat(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-/// True for a beat of an instance that is registered.
+/// True for a heartbeat of a registered instance.
 pub(in crate::http) fn is_known(call: &Call<'_>) -> bool {
     let registry = &call.services.naming.registry;
     let named = call
@@ -58,7 +58,7 @@ pub(in crate::http) fn is_known(call: &Call<'_>) -> bool {
     named.is_some_and(|(service, (endpoint, _))| call.services.naming.health.knows(&service, &endpoint))
 }
 
-/// `interval_ms` is the time between beats of a known instance.
+/// Builds the response. `interval_ms` is the heartbeat interval of a known instance.
 fn answer(services: &Services, interval_ms: Option<u64>) -> Reply {
     let switches = services.naming.registry.switches();
     let (interval_ms, code) = match interval_ms {
@@ -70,7 +70,7 @@ fn answer(services: &Services, interval_ms: Option<u64>) -> Reply {
     reply::reply(http::StatusCode::OK, Some(JSON), body)
 }
 
-/// The instance in a request and, for a full beat, its description.
+/// The instance in a request and, for a full heartbeat, its description.
 fn read(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
     let port = port(params)?.unwrap_or(0);
     let ip = params.get("ip").unwrap_or_default();
@@ -90,14 +90,14 @@ fn read(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<In
     }
 }
 
-/// Parses the description in a full beat (`RsInfo`). Unknown fields are ignored.
+/// Parses the description in a full heartbeat (`RsInfo`). Unknown fields are ignored.
 fn full<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
     let unreadable = || {
         Error::Invalid(format!(
             "beat must be a JSON object that describes an instance: {beat}"
         ))
     };
-    // The metadata is parsed separately, so that its values stay as they are written.
+    // The metadata is parsed separately, so that its values are preserved verbatim.
     let mut raw: BTreeMap<String, &RawValue> = serde_json::from_str(beat).map_err(|_| unreadable())?;
     let metadata = raw.remove("metadata").map(metadata::of_json);
     let metadata = metadata.map_or(Some(Metadata::default()), |read| read);

@@ -108,7 +108,7 @@ fn whole(text: &str) -> Result<i64> {
     number.map(i64::from)
 }
 
-/// GET `/services`: services by parts of their names. Visits all services of a namespace.
+/// GET `/services`: services by name substring. Scans all services of a namespace.
 fn services(call: Call<'_>) -> Result<Answer> {
     let namespace = call.naming_namespace()?;
     let visible = call.visible(Kind::Naming, Some(&namespace))?;

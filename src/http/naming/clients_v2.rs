@@ -25,12 +25,12 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/ns/client/service/subscriber/list" Operator Nothing V2 subscribers;
 };
 
-/// GET `/list`: ids of all clients.
+/// GET `/list`: IDs of all clients.
 fn list(call: Call<'_>) -> Result<Answer> {
     call.reply_searching(|services| Ok(services.naming.subscribers.client_ids()))
 }
 
-/// Answers a question about a client on a thread that may block, because it may visit all services.
+/// Runs a query about a client on a blocking thread, because it may scan all services.
 pub(super) fn of_one<Shown: serde::Serialize>(
     call: &Call<'_>,
     look: impl FnOnce(&Services, &str) -> Result<Shown> + Send + 'static,
@@ -59,7 +59,7 @@ fn client_json(client: &NamingClientView) -> Value {
             let (ip, port) = id.rsplit_once(':').unwrap_or((id, ""));
             json!({"clientType": "ipPort", "clientIp": ip, "clientPort": port})
         }
-        // If the client's node does not answer, only the id is known. It consists of time, address and port.
+        // If the client's node does not respond, only the ID is known. It consists of time, address and port.
         Some(None) => {
             let mut parts = id.split('_').skip(1);
             let (ip, port) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
@@ -136,7 +136,7 @@ fn publishers(call: Call<'_>) -> Result<Answer> {
     call.reply(shown.collect::<Vec<_>>())
 }
 
-/// The port of a subscriber; `None`: any. The maintainer client of Nacos sends 0 or `null` for any.
+/// The port of a subscriber; `None` matches any port. The maintainer client of Nacos sends 0 or `null` for that.
 pub(super) fn any_port(params: &Params<'_>) -> Result<Option<u16>> {
     let given = params
         .get("port")

@@ -45,7 +45,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v2/ns/instance/statuses/{key}" Checked     Registry V2       statuses;
 };
 
-/// GET `/list`: the most frequent request to the registry. Stored bytes are returned while nothing changes.
+/// GET `/list`: the most frequent request to the registry. Cached bytes are returned while nothing changes.
 fn list(call: Call<'_>) -> Result<Answer> {
     let dialect = call.route.dialect;
     let clusters = match dialect {
@@ -144,8 +144,8 @@ fn update(call: Call<'_>) -> Result<Answer> {
     call.done_after(updated, "ok")
 }
 
-/// PATCH: as PUT, but only for the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As recorded
-/// from Nacos, API v2 requires the weight and answers like v1.
+/// PATCH: like PUT, but only for the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As
+/// recorded from Nacos, API v2 requires the weight and responds like v1.
 fn patch(call: Call<'_>) -> Result<Answer> {
     let (params, dialect) = (&call.params, call.route.dialect);
     if dialect == Dialect::V2 && params.get("weight").is_none() {

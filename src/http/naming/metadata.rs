@@ -7,10 +7,10 @@ use serde_json::value::RawValue;
 use domain::naming::Metadata;
 use engine::error::{Error, Result};
 
-/// Parses metadata. A missing or blank text means no metadata.
+/// Parses metadata. A missing or blank value means no metadata.
 ///
 /// # Errors
-/// The text is neither a JSON object with simple values nor a list of pairs.
+/// The value is neither a JSON object with scalar values nor a list of pairs.
 pub(super) fn parse(text: Option<&str>) -> Result<Metadata> {
     let text = text.unwrap_or_default();
     if text.trim().is_empty() {

@@ -97,9 +97,9 @@ fn push_state(call: Call<'_>) -> Result<Answer> {
     call.reply(body)
 }
 
-/// GET `/distro`, `/distro/client`: the node that is responsible for a client. All nodes give the same answer. In this server a
-/// node is responsible for services and not for clients, so writes of this client may be handled by other nodes. Any
-/// node forwards them.
+/// GET `/distro`, `/distro/client`: the node that is responsible for a client. All nodes return the same result. In
+/// this server a node is responsible for services and not for clients, so writes of this client may be handled by other
+/// nodes. Any node forwards them.
 fn responsible(call: Call<'_>) -> Result<Answer> {
     let client = client_address(&call.params)?;
     let services = Arc::clone(call.services);
@@ -121,7 +121,7 @@ fn client_address(params: &Params<'_>) -> Result<String> {
 }
 
 /// GET `/servers`: the nodes in the format of version 1.2, with additional fields of earlier versions (from `servePort`
-/// on). `healthy=true`: only nodes that answer.
+/// on). With `healthy=true`, only responsive nodes.
 fn servers(call: Call<'_>) -> Result<Answer> {
     let healthy = flag_of(&call.params, &["healthy"]).unwrap_or(false);
     let services = Arc::clone(call.services);
@@ -134,8 +134,8 @@ fn servers(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// A node. The C++ SDK rejects the list if one of the two times is missing. They are the time of the last contact, or 0
-/// for a node that does not answer.
+/// A node. The C++ SDK rejects the list if either timestamp is missing. Both are the time of the last contact, or 0 for
+/// an unresponsive node.
 fn server(node: &Node, now_ms: i64) -> Value {
     let (ip, port) = node.address.rsplit_once(':').unwrap_or((&node.address, ""));
     let port: u16 = port.parse().unwrap_or_default();

@@ -52,7 +52,7 @@ pub(super) fn flag_of(params: &Params<'_>, names: &[&str]) -> Option<bool> {
     texts.find(|text| !text.trim().is_empty()).map(flag)
 }
 
-/// Parses a number, with the error text of Java's `Double.parseDouble`.
+/// Parses a number, with the error message of Java's `Double.parseDouble`.
 pub(super) fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
     let number = text.trim().parse();
     number.map_err(|_| Error::Invalid(format!("For input string: \"{text}\"")))

@@ -24,8 +24,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/prometheus/namespaceId/{key}/service/{key}" Checked Registry Plain of_service;
 };
 
-/// Maximum number of instances in an answer, which then has about 20 MiB. Beyond it the request is refused with a hint
-/// to smaller ones.
+/// Maximum number of instances in a response, about 20 MiB. Larger requests are rejected with a hint to use narrower
+/// ones.
 const TARGETS_MAX: usize = 100_000;
 
 /// All instances.
@@ -136,7 +136,7 @@ impl Target {
     }
 }
 
-/// Makes a valid label name. Prometheus would reject the whole list because of a single invalid one.
+/// Converts a name into a valid label name. Prometheus would reject the whole list because of a single invalid one.
 fn label(name: &str) -> String {
     let legal = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
     let label: String = name.chars().map(legal).collect();

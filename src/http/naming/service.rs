@@ -54,7 +54,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     call.reply(NamesJson { count, doms })
 }
 
-/// A text that is not a number counts as 0, as recorded from Nacos.
+/// A non-numeric value counts as 0, as recorded from Nacos.
 fn page_number(params: &Params<'_>, name: &'static str) -> Result<i64> {
     Ok(required(params, name)?.parse().unwrap_or(0))
 }
@@ -65,7 +65,7 @@ struct NamesJson<'a> {
     doms: Vec<&'a str>,
 }
 
-/// GET `/names`: service names of one namespace or of all. It is for operators, because it visits all of them.
+/// GET `/names`: service names of one namespace or of all. Restricted to operators, because it scans all services.
 fn names(call: Call<'_>) -> Result<Answer> {
     let is_one = call
         .params

@@ -1,4 +1,4 @@
-//! Parts of answers that are shared by several routes and API versions.
+//! Parts of responses that are shared by several routes and API versions.
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -37,10 +37,11 @@ pub(super) struct InstanceJson<'a> {
     instance_heart_beat_interval: u64,
     instance_heart_beat_time_out: u64,
     ip_delete_timeout: u64,
-    /// Left out if there is metadata that does not set one, as in the Java server.
+    /// Omitted if there is metadata that does not set one, as in the Java server.
     #[serde(skip_serializing_if = "Option::is_none")]
     instance_id_generator: Option<&'a str>,
-    /// Address of the followed registry where it is registered. Only operators see it, and only for copies.
+    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only for synced
+    /// copies.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<&'a str>,
 }
@@ -69,7 +70,7 @@ impl<'a> InstanceJson<'a> {
         }
     }
 
-    /// The same for operators. `site` is the address of the registry that this cluster follows.
+    /// An instance as shown to operators. `site` is the address of the remote registry that this cluster syncs with.
     pub(super) fn with_site(
         service: &'a ServiceKey,
         found: &'a ListedInstance,
@@ -83,7 +84,7 @@ impl<'a> InstanceJson<'a> {
 }
 
 impl InstanceJson<'_> {
-    /// The format of v3, which has no id.
+    /// The v3 format, which has no ID.
     pub(super) fn without_id(self) -> Self {
         InstanceJson {
             instance_id: None,
@@ -92,7 +93,8 @@ impl InstanceJson<'_> {
     }
 }
 
-/// What the console shows of an instance's health. Times are ms since 1970; what no node knows is left out.
+/// An instance's health as shown in the console. Times are Unix time in milliseconds. Values that no node knows are
+/// omitted.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::http) struct HealthJson<'a> {
@@ -131,7 +133,7 @@ impl<'a> HealthJson<'a> {
     }
 }
 
-/// An instance with what is known about its health.
+/// An instance with its health details.
 #[derive(Debug, Serialize)]
 pub(in crate::http) struct WithHealth<'a, Instance> {
     #[serde(flatten)]

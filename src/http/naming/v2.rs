@@ -49,7 +49,7 @@ fn detail(call: Call<'_>) -> Result<Answer> {
     let (service, endpoint, seen) = instance::one(&call)?;
     call.reply(DetailJson {
         service_name: service.grouped(),
-        // API v2 has no id here, as recorded from Nacos.
+        // API v2 has no ID here, as recorded from Nacos.
         shown: ShownJson::of(None, &endpoint, &seen),
     })
 }

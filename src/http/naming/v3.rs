@@ -80,7 +80,8 @@ fn deregister_persistent(call: Call<'_>) -> Result<Answer> {
     instance::deregister(call)
 }
 
-/// GET `/v3/client/ns/instance/list`: instances of a cluster, or of all without a name, that can get traffic.
+/// GET `/v3/client/ns/instance/list`: the instances that can receive traffic, in one cluster or, if none is named, in
+/// all.
 fn found(call: Call<'_>) -> Result<Answer> {
     let params = &call.params;
     let service = call.service()?;
@@ -254,8 +255,8 @@ impl<'a> From<&'a Listed> for ViewJson<'a> {
     }
 }
 
-/// GET `/service/list`: services by parts of their names. With `ignoreCase=true`, which Nacos does not have, capital and
-/// small letters are the same.
+/// GET `/service/list`: services by name substring. With `ignoreCase=true`, which Nacos does not have, matching is
+/// case-insensitive.
 fn services(call: Call<'_>) -> Result<Answer> {
     let (namespace, page) = (call.naming_namespace()?, page_v3(&call.params)?);
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
@@ -285,7 +286,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// A service with its instances. Settings of the service itself are left out, as recorded from Nacos.
+/// A service with its instances. Settings of the service itself are omitted, as recorded from Nacos.
 fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
     let found = services.naming.registry.find_instances(service, None, EVERYTHING);
     let found = found.map(|(_, found)| found).unwrap_or_default();
@@ -364,7 +365,7 @@ fn selector_types(call: Call<'_>) -> Result<Answer> {
     call.reply(["label", "none"])
 }
 
-/// GET `/ops/switches`. Some switches have other names than in earlier API versions.
+/// GET `/ops/switches`. Some switches are named differently than in earlier API versions.
 fn switches(call: Call<'_>) -> Result<Answer> {
     const RENAMED: &[(&str, &str)] = &[
         ("pushCVersion", "pushVersionOfC"),

@@ -1,4 +1,4 @@
-//! Changes the membership for other nodes and for commands: who may join, who may be removed, who leads next.
+//! Handles membership changes requested by other nodes and by commands: joins, removals and leadership transfers.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use engine::clock;
 use engine::cluster::{CallReply, MembershipChange, PeerIdentity, WhyRefused};
 use engine::consensus::{Handle, NodeStatus};
 
-/// Time limit for a membership change to be applied. After it, the result is unknown.
+/// Timeout for applying a membership change. When it expires, the result is unknown.
 const CHANGE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Longer than the time for which the core treats a silent member as active (an election timeout, 0.5 s).
+/// Longer than the time for which the core treats an unresponsive member as active (an election timeout, 0.5 s).
 const HEARD_WITHIN: Duration = Duration::from_millis(700);
 
-/// Time limit for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be
+/// Timeout for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be
 /// requested again.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
 
@@ -41,9 +41,9 @@ impl Peers {
             return CallReply::refused(WhyRefused::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
-            // The member may have been added by a change that is not committed yet. A node that gets a positive answer
-            // does not ask again, so the change is proposed anyway: the core returns the pending change, and its commit
-            // is awaited.
+            // The member may have been added by a change that is not committed yet. A node that gets a success response
+            // does not retry, so the change is proposed anyway: the core returns the pending change, and its commit is
+            // awaited.
             Some(known) if *known == member => Change::Add(member),
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
             Some(_) => {
@@ -62,7 +62,7 @@ impl Peers {
         self.change(handle, change).await
     }
 
-    /// Refuses a member on another machine if this node's own address is 127.0.0.1, because that member could not
+    /// Rejects a member on another machine if this node's own address is 127.0.0.1, because that member could not
     /// connect to it.
     fn unreachable_for(&self, status: &NodeStatus, from: &PeerIdentity, member: &Member) -> Option<String> {
         let elsewhere = !from.remote.ip().to_canonical().is_loopback();
@@ -87,12 +87,12 @@ impl Peers {
         }
     }
 
-    /// Makes a membership change and answers after it was committed.
+    /// Proposes a membership change and responds once it is committed.
     pub(super) async fn change(&self, handle: &Handle, change: Change) -> CallReply {
         if let Change::Remove(id) = change
             && handle.status().leads()
         {
-            // After this pause, members that count as active have responded since the request arrived. Otherwise a
+            // After this delay, members that count as active have responded since the request arrived. Otherwise a
             // member that has just failed could still be counted.
             tokio::time::sleep(HEARD_WITHIN).await;
             let status = handle.status();
@@ -195,7 +195,7 @@ fn without_majority(status: &NodeStatus, id: NodeId) -> Option<String> {
     let (well, silent): (Vec<NodeId>, Vec<NodeId>) = staying.copied().partition(|voter| is_well(*voter));
     let majority = (well.len() + silent.len()) / 2 + 1;
     if well.len() >= majority || silent.is_empty() {
-        // If there are no other voters, the core refuses the change with its own reason.
+        // If there are no other voters, the core rejects the change with its own reason.
         return None;
     }
     let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
@@ -220,7 +220,7 @@ fn refused(handle: &Handle, refusal: Refusal) -> CallReply {
     }
 }
 
-/// What the operator can do about a permanent refusal.
+/// Advice for the operator after a permanent rejection.
 fn next_step(refusal: Refusal) -> &'static str {
     match refusal {
         Refusal::LastVoter => ": to shut down the cluster, stop the node",

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use engine::clock;
 use engine::cluster::Refused;
 
-/// Time for which a warning about another node is shown. A refused node calls again within a second, which renews the
+/// How long a warning about another node is shown. A rejected node reconnects within a second, which renews the
 /// warning.
 const WARN_FOR: Duration = Duration::from_secs(10);
 
@@ -41,7 +41,7 @@ impl Warnings {
         *self.misled.lock().unwrap_or_else(PoisonError::into_inner) = sentence;
     }
 
-    /// Adds a warning about a node that was refused, or renews it.
+    /// Adds or renews a warning about a rejected node.
     pub(super) fn add(&self, node: NodeId, sentence: String, why: &Refused) {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
@@ -60,7 +60,7 @@ impl Warnings {
         }
     }
 
-    /// All of them, as sentences.
+    /// The messages of all current warnings.
     pub(super) fn all(&self) -> Vec<String> {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
@@ -70,8 +70,8 @@ impl Warnings {
         of_nodes.chain(misled.iter()).cloned().collect()
     }
 
-    /// A node has connected with this boot. If it had run on an older copy of its folder, it has started anew, and its
-    /// former start is not a problem any more.
+    /// Records that a node has connected with this boot number. If it ran on a stale copy of its data directory, it has
+    /// now restarted, and the warning about its previous boot no longer applies.
     pub(super) fn has_started(&self, node: NodeId, boot: Boot) {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let refused = warnings.get(&node).and_then(|warning| warning.until_after);

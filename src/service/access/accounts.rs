@@ -1,4 +1,4 @@
-//! Changes and lists of users, roles and permissions.
+//! Manages and lists users, roles and permissions.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -21,14 +21,14 @@ use engine::shutdown::Shutdown;
 /// Default name of the first administrator, as in Nacos.
 const FIRST: &str = "nacos";
 
-/// Administration of users, roles, permissions and API tokens. It checks no logins and no rights.
+/// Administration of users, roles, permissions and API tokens. Performs no authentication or authorization.
 #[derive(Debug)]
 pub struct Accounts {
     log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
     /// Whether new passwords must follow the policy.
     strong_passwords: bool,
-    /// Names the roles that groups of the company give.
+    /// Defines the roles that are mapped from SSO and LDAP groups.
     company: Company,
     stopping: Shutdown,
 }
@@ -40,9 +40,9 @@ pub struct AccessFilter<'a> {
     pub user: &'a str,
     /// Role; empty for all.
     pub role: &'a str,
-    /// If true, the texts may match a part of the name, with `*` for any characters.
+    /// If true, the filters match substrings of the name, with `*` as a wildcard.
     pub parts: bool,
-    /// If true, capital and small letters are the same.
+    /// If true, matching is case-insensitive.
     pub ignores_case: bool,
 }
 
@@ -58,7 +58,7 @@ impl AccessFilter<'_> {
     }
 }
 
-/// A permission of a role, as a client names it.
+/// A permission of a role, as specified by a client.
 #[derive(Clone, Copy, Debug)]
 pub struct RolePermission<'a> {
     role: &'a str,
@@ -136,7 +136,7 @@ impl Accounts {
         .await
     }
 
-    /// Sets the password of a user. With `keep_tokens`, those who are logged in stay so until their tokens expire.
+    /// Sets the password of a user. With `keep_tokens`, existing tokens stay valid until they expire.
     ///
     /// # Errors
     /// The user does not exist, or the password is invalid; otherwise as for any write.
@@ -152,7 +152,7 @@ impl Accounts {
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
         let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
         if is_own && known.company.is_some() {
-            // A password here would still count after the account of the company has ended.
+            // A local password would remain valid after the external account is closed.
             let why = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
             return Err(Error::Invalid(why.to_owned()));
         }
@@ -180,10 +180,10 @@ impl Accounts {
         self.edit(Edit::DeleteUser(user.into()), caller).await
     }
 
-    /// Gives a role to a user.
+    /// Assigns a role to a user.
     ///
     /// # Errors
-    /// The user does not exist or has the role already, or it is the role of administrators; otherwise as for any
+    /// The user does not exist or already has the role, or the role is the administrator role; otherwise as for any
     /// write.
     pub async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         check_name("role", role)?;
@@ -195,8 +195,8 @@ impl Accounts {
         self.bind_any(role, user, caller).await
     }
 
-    /// Makes a user an administrator, which the routes of Nacos refuse. While approval rules exist, the audit log records
-    /// it as an emergency: a second administrator can approve the relaxing of a rule.
+    /// Grants the administrator role to a user, which the Nacos routes do not allow. While approval rules exist, the
+    /// audit log records this as an emergency, because a second administrator can approve the relaxation of a rule.
     ///
     /// # Errors
     /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
@@ -226,10 +226,10 @@ impl Accounts {
         .await
     }
 
-    /// Takes a role from a user, or deletes the role if no user is given.
+    /// Removes a role from a user, or deletes the role if no user is given.
     ///
     /// # Errors
-    /// It is the last administrator; otherwise as for any write.
+    /// The user is the last administrator; otherwise as for any write.
     pub async fn unbind(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
         let edit = match user.filter(|user| !user.is_empty()) {
             Some(user) => Edit::Unbind {
@@ -244,7 +244,7 @@ impl Accounts {
     /// Adds or removes a permission.
     ///
     /// # Errors
-    /// The role does not exist, or a text is invalid; otherwise as for any write.
+    /// The role does not exist, or an argument is invalid; otherwise as for any write.
     pub async fn set_permission(
         &self,
         permission: RolePermission<'_>,
@@ -329,7 +329,7 @@ impl Accounts {
             .any(|(role, resource, one)| (role, resource) == wanted && one.as_str() == actions)
     }
 
-    /// Sets whether applications need a login. This applies to all nodes whose settings do not decide it.
+    /// Sets whether applications must authenticate. Applies to all nodes whose settings do not override it.
     ///
     /// # Errors
     /// As for any write.
@@ -363,8 +363,8 @@ impl Accounts {
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
-    /// Stores the time of a login, or without one that the account is gone, for the later checks of proposals. The login does not
-    /// wait for it.
+    /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
+    /// login does not wait for this write.
     pub(super) fn note_answer(&self, account: &Account, login_ms: Option<i64>) {
         if self.state.feature_level() < LEVEL_4 {
             return;

@@ -12,7 +12,7 @@ use domain::model::date_time;
 use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
 
-/// Longest validity in days.
+/// Maximum validity, in days.
 pub const DAYS_MAX: u32 = 3_650;
 
 const DAY_MS: i64 = 24 * 3_600 * 1_000;
@@ -23,22 +23,22 @@ const DAY_MS: i64 = 24 * 3_600 * 1_000;
 pub struct ListedApiToken {
     /// Name of the API token.
     pub name: String,
-    /// The role whose permissions it has.
+    /// The role whose permissions the token has.
     pub role: String,
     /// The user who created it.
     pub creator: String,
-    /// Time of creation, ms since 1970.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// Time of expiry, ms since 1970.
+    /// Expiry time, as Unix time in milliseconds.
     pub expires_ms: i64,
-    /// Time of expiry as readable text, in UTC.
+    /// Expiry time as a human-readable string, in UTC.
     pub expires: String,
-    /// True if it has expired.
+    /// True if the token has expired.
     pub is_expired: bool,
 }
 
 impl ListedApiToken {
-    /// Time for which it is valid.
+    /// Validity period of the token.
     pub fn validity(&self) -> Validity {
         Validity {
             from_ms: self.created_ms,

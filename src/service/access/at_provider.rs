@@ -1,4 +1,5 @@
-//! Logins at the identity provider of the company: of people, who come with a browser, and of programs with its tokens.
+//! Single sign-on at the identity provider: browser logins of users, and authentication of programs with the provider's
+//! tokens.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,29 +14,29 @@ use super::{Access, Denied, Identity};
 use crate::service::caller::Program;
 use domain::access::{ADMINISTRATOR, Account, TokenError};
 
-/// What the login page offers.
+/// Login methods that the login page offers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LoginOffer {
-    /// False if people do not log in with a name and a password. Administrators made here always can.
+    /// False if password login is disabled for console users. Local administrators can always use it.
     pub with_form: bool,
     /// True if there is an identity provider.
     pub with_provider: bool,
-    /// Text of its button; `None` for the usual one.
+    /// Label of the SSO button; `None` for the default.
     pub button: Option<String>,
 }
 
-/// Reason why somebody comes back from the provider without a login here.
+/// Reason why an SSO login failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoArrival {
-    /// There is no login from the provider.
+    /// The provider did not authenticate the user.
     Provider(OidcError),
-    /// The account cannot log in here, or not now.
+    /// The account is denied access, permanently or temporarily.
     Denied(Denied),
 }
 
 impl NoArrival {
-    /// A word for the login page, which has the sentence in the language of the reader.
+    /// Error code for the login page, which shows the localized message.
     pub fn code(self) -> &'static str {
         match self {
             NoArrival::Provider(OidcError::Silent) => "silent",
@@ -50,7 +51,7 @@ impl NoArrival {
 }
 
 impl Access {
-    /// What the login page offers.
+    /// Returns the login methods that the login page offers.
     pub fn login_offer(&self) -> LoginOffer {
         let (settings, oidc) = (&self.settings.company, self.company.oidc.as_ref());
         LoginOffer {
@@ -60,15 +61,15 @@ impl Access {
         }
     }
 
-    /// The address of this server to which the provider sends people back. `None` without a provider.
+    /// The callback URL of this server, to which the provider redirects the browser. `None` without a provider.
     pub fn provider_callback(&self) -> Option<&str> {
         self.company.oidc.as_ref().map(OidcLogins::redirect_url)
     }
 
-    /// Begins a login at the provider, after which the browser returns to a page of the console.
+    /// Starts an SSO login, after which the browser returns to the given console page.
     ///
     /// # Errors
-    /// The provider does not answer, or this node knows no users yet.
+    /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn depart(&self, page: &str) -> Result<Departure, NoArrival> {
         // The leader stores the secret soon after the first start.
         self.soon(|access| access.directory().secret().is_some()).await;
@@ -76,7 +77,7 @@ impl Access {
         oidc.begin(&key, page).await.map_err(NoArrival::Provider)
     }
 
-    /// Logs in whoever comes back from the provider. Returns also the page of the console to go on with.
+    /// Completes an SSO login when the browser returns from the provider. Also returns the console page to redirect to.
     ///
     /// # Errors
     /// See [`NoArrival`].
@@ -108,10 +109,10 @@ impl Access {
         Ok((oidc, flow_key(secret)))
     }
 
-    /// The page of the provider that ends the login there; `None` if it has none.
+    /// The logout URL of the provider; `None` if it has none.
     ///
     /// # Errors
-    /// The provider does not answer.
+    /// The provider does not respond.
     pub async fn provider_logout(&self) -> Result<Option<String>, NoArrival> {
         match &self.company.oidc {
             Some(oidc) => oidc.logout_url().await.map_err(NoArrival::Provider),
@@ -119,7 +120,7 @@ impl Access {
         }
     }
 
-    /// The program that a token of the provider belongs to. `None` if it is none of them.
+    /// Authenticates a program by a token of the provider. `None` if the token was not issued by the provider.
     pub(super) async fn program(&self, token: &str) -> Option<Result<Identity, Denied>> {
         let oidc = self.company.oidc.as_ref()?;
         Some(match oidc.program(token).await? {
@@ -150,8 +151,8 @@ impl Access {
         })
     }
 
-    /// True for users with a password here who must not work in the console: people use the accounts of the company.
-    /// Administrators made here always may, so that a silent provider locks nobody out.
+    /// True for local users who may not use the console because it requires an external account. Local administrators
+    /// are always allowed, so that a provider outage does not lock everyone out.
     pub fn is_only_for_applications(&self, who: &Identity) -> bool {
         let Identity::User(name) = who else { return false };
         if self.settings.company.with_passwords {

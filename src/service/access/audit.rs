@@ -15,18 +15,18 @@ use engine::error::Result;
 /// Maximum number of rows that are examined for a page; this takes about half a second.
 pub(in crate::service) const LOOKED_AT_MAX: usize = 100_000;
 
-/// Filter for rows. An empty text matches all rows.
+/// Filter for rows. An empty string matches all rows.
 #[derive(Clone, Debug)]
 pub struct AuditFilter {
-    /// Name of the user, exactly: names that differ in case are different users.
+    /// Exact user name: names that differ in case are different users.
     pub user: String,
-    /// Part of the action.
+    /// Substring of the action.
     pub action: SearchText,
-    /// Part of the target.
+    /// Substring of the target.
     pub target: SearchText,
-    /// Only rows from this time on, ms since 1970.
+    /// Start of the time range (inclusive), as Unix time in milliseconds.
     pub from_ms: Option<i64>,
-    /// Only rows before this time, ms since 1970.
+    /// End of the time range (exclusive), as Unix time in milliseconds.
     pub to_ms: Option<i64>,
 }
 
@@ -36,9 +36,9 @@ pub struct AuditFilter {
 pub struct Row {
     /// Number of the row; increases with each change.
     pub number: u64,
-    /// Time of the change, ms since 1970.
+    /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// Time of the change as readable text, in UTC.
+    /// Time of the change as a human-readable string, in UTC.
     pub at: String,
     /// The user who made the change.
     pub user: String,
@@ -48,18 +48,19 @@ pub struct Row {
     pub action: String,
     /// The object that was changed.
     pub target: String,
-    /// Reason for the change of a config, as its author says.
+    /// Reason for a config change, as given by its author.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// MD5 of the text of a config before the change.
+    /// MD5 of the config content before the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old_md5: Option<String>,
-    /// MD5 of its text after the change.
+    /// MD5 of the config content after the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_md5: Option<String>,
-    /// Where the user logs in: `ldap`, or the address of a provider. Empty for a password here, and without a login.
+    /// Authentication source of the user: `ldap`, or the URL of a provider. Empty for local users and anonymous
+    /// requests.
     pub source: String,
-    /// Id of the release that has made the change.
+    /// ID of the release that made the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<u64>,
 }
@@ -69,7 +70,7 @@ pub struct Row {
 pub struct AuditPage {
     /// The rows.
     pub items: Vec<Row>,
-    /// Number to continue below; `None` if there are no more rows.
+    /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
     pub next: Option<u64>,
 }
 
@@ -84,8 +85,8 @@ impl AuditFilter {
 }
 
 impl Access {
-    /// The newest rows that match the filter, below a given number if there is one. A page may have fewer rows than
-    /// asked for, or none, although more follow: `next` is set then.
+    /// Returns the newest rows that match the filter, with numbers less than `below` if given. A page may have fewer
+    /// rows than requested, or none, even though more follow; `next` is set in that case.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -127,7 +128,7 @@ impl Access {
     }
 }
 
-/// A record as people see it.
+/// Converts a stored record into a row for display.
 pub(in crate::service) fn row(number: u64, record: Record) -> Row {
     Row {
         number,

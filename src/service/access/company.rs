@@ -1,9 +1,9 @@
-//! Logins with accounts of the company: in its LDAP directory, or at its identity provider (`at_provider`).
+//! Logins with external accounts, through LDAP or an identity provider (`at_provider`).
 //!
-//! A name with a password here is only checked here, so the directory never sees it. For other names the directory is
-//! asked. It says which account they belong to and which roles its groups give, and the user of that account logs in. The
-//! first login of an account makes its user. Later ones wait for the log only if they change something, so people can log
-//! in while the cluster has no majority.
+//! Local users are only authenticated locally, so their passwords are never sent to LDAP. Other names are looked up in
+//! LDAP, which returns the account and the roles mapped from its groups; the user linked to that account is then logged
+//! in. The first login of an account creates its user. Later logins wait for the Raft log only if they change
+//! something, so users can log in while the cluster has no quorum.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -25,13 +25,13 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings;
 
-/// Maximum number of accounts without a user that a node remembers; the oldest is forgotten.
+/// Maximum number of unlinked accounts that a node tracks; the oldest is evicted.
 const STRANGERS_MAX: usize = 1_000;
 
-/// A login that tells nothing new is stored if the one that is stored is older than this, ms.
+/// A login that changes nothing is stored only if the last stored login is older than this, in milliseconds.
 const LOGIN_NOTED_EVERY_MS: i64 = 3_600_000;
 
-/// How a node asks the company who somebody is.
+/// Authenticates external accounts through LDAP and SSO.
 #[derive(Debug, Default)]
 pub struct CompanyLogins {
     ldap: Option<LdapLogins>,
@@ -40,7 +40,7 @@ pub struct CompanyLogins {
     strangers: Mutex<VecDeque<Stranger>>,
 }
 
-/// An account that cannot log in, because another user has its name. An administrator can link them.
+/// An external account that cannot log in, because another user has its name. An administrator can link the two.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Stranger {
@@ -48,19 +48,19 @@ pub struct Stranger {
     pub user: String,
     /// `ldap`, or the address of the provider.
     pub source: String,
-    /// Lasting id of the account there.
+    /// Stable ID of the account in the external source.
     pub id: String,
-    /// Present name there.
+    /// Current name in the external source.
     pub name: String,
-    /// Time of the last attempt, ms since 1970.
+    /// Time of the last attempt, as Unix time in milliseconds.
     pub at_ms: i64,
 }
 
 impl CompanyLogins {
-    /// Reads the files that the settings name; blocks meanwhile.
+    /// Reads the files referenced by the settings. Blocks the thread.
     ///
     /// # Errors
-    /// A file or a filter cannot be used.
+    /// A file or a filter is invalid.
     pub fn new(
         settings: &settings::Company,
         proxy: Option<settings::Proxy>,
@@ -98,7 +98,7 @@ impl CompanyLogins {
 }
 
 impl Access {
-    /// Why the company's directory does not answer; `None` if it does, or there is none.
+    /// The reason why the LDAP server is unavailable; `None` if it responds or is not configured.
     pub fn company_failure(&self) -> Option<String> {
         self.company.ldap.as_ref()?.failure()
     }
@@ -111,8 +111,8 @@ impl Access {
         strangers.iter().filter(linked).cloned().collect()
     }
 
-    /// The user, if the directory of the company knows the name and the password. `None` if it must not be asked, because
-    /// there is none or the user has a password here.
+    /// Authenticates a user through LDAP. `None` if LDAP must not be queried, because it is not configured or the user
+    /// has a local password.
     pub(super) async fn check_with_company(
         &self,
         user: &str,
@@ -133,7 +133,7 @@ impl Access {
                 self.logins.note(LoginResult::LockedOut, user, from);
                 return Some(Err(Denied::TooManyFailures));
             }
-            // The user may have got a password here through another node a moment ago.
+            // A local password may have just been set for the user through another node.
             self.catch_up().await;
             if is_local() {
                 return None;
@@ -146,7 +146,7 @@ impl Access {
         )
     }
 
-    /// `None` if the pair is wrong.
+    /// Returns `None` if the user name or password is wrong.
     async fn ask_directory(
         &self,
         ldap: &LdapLogins,
@@ -161,7 +161,7 @@ impl Access {
             .and_then(|user| user.company.clone());
         let known = known.filter(|known| &*known.account.source == LDAP && !known.has_left);
         let id = known.as_ref().map(|known| &*known.account.id);
-        // The second time if the user of a remembered account was deleted here.
+        // The second attempt handles a cached account whose user was deleted locally.
         for _ in 0..2 {
             let enter = async |login| self.enter(login, from).await.map(drop);
             match ldap.check(user, password, id, enter).await {
@@ -172,7 +172,8 @@ impl Access {
                         self.accounts.note_answer(&known.account, None);
                     }
                     if is_new {
-                        // As long as for a wrong password here. The time would tell which names have one.
+                        // Take as long as for a wrong local password; otherwise the timing would reveal which names
+                        // have one.
                         self.passwords.verify(None, password).await;
                     }
                     return None;
@@ -195,10 +196,10 @@ impl Access {
         Some(Err(Denied::NotStored))
     }
 
-    /// Stores what a login with an account of the company has told, if it is new. Returns the name of its user.
+    /// Stores the account data from an external login, if it has changed. Returns the name of the linked user.
     ///
     /// # Errors
-    /// The account cannot log in here, or not now.
+    /// The account is denied access, permanently or temporarily.
     pub(super) async fn enter(
         &self,
         login: CompanyLogin,
@@ -224,7 +225,7 @@ impl Access {
         } else if is_taken(&login.user, directory.users().map(|(name, _)| name)) {
             return Err(self.refuse_name(&login));
         }
-        // The account may have another name by now.
+        // The account may have been renamed.
         let known = directory.user_of_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
         if self.accounts.needs_company_level().is_err() {
@@ -259,10 +260,11 @@ impl Access {
         Denied::NameTaken
     }
 
-    /// Lets a user log in with an account of the company from now on, and no longer with a password.
+    /// Links a user to an external account. The user can no longer log in with a local password.
     ///
     /// # Errors
-    /// The user does not exist, is the last administrator, or the account has a user; otherwise as for any write.
+    /// The user does not exist or is the last administrator, or the account is already linked; otherwise as for any
+    /// write.
     pub async fn link(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
         check_name("source", &account.source)?;
         check_name("id", &account.id)?;
@@ -277,7 +279,7 @@ impl Access {
         self.accounts.edit(Edit::Link { user, account }, caller).await
     }
 
-    /// Locks a user, which ends all tokens, or unlocks it.
+    /// Locks or unlocks a user. Locking revokes all tokens of the user.
     ///
     /// # Errors
     /// The user does not exist, or is the last administrator; otherwise as for any write.
@@ -288,8 +290,8 @@ impl Access {
     }
 }
 
-/// True if no new user may have this name: another one has it, in any case of its letters, or the audit log uses it for
-/// something else.
+/// True if the name is unavailable for a new user: another user has it (ignoring case), or it is reserved in the audit
+/// log.
 fn is_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
     let is_reserved = [Identity::Server, Identity::Machine]
         .iter()

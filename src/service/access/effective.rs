@@ -31,7 +31,7 @@ pub struct Rule {
     pub role: String,
     /// The resource, with `*` as a wildcard.
     pub resource: String,
-    /// `r`, `w` or `rw`; an administrator's covers everything.
+    /// `r`, `w` or `rw`; an administrator's permission covers everything.
     pub action: String,
 }
 

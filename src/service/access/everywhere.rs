@@ -1,5 +1,5 @@
-//! What the nodes of the cluster have recorded about logins and permissions, each for its own clients. Also ends logins on
-//! all nodes.
+//! Aggregates the login and permission records that each node keeps for its own clients, and propagates logouts to all
+//! nodes.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use super::logins::{self, Login};
 use super::observed::{ObservedRequests, latest_first};
 use crate::service::questions::{OtherNodes, Question};
 
-/// Interval at which a node asks the others for ended logins. It may have been restarted or cut off.
+/// Interval at which a node polls its peers for logouts, which it may have missed during a restart or partition.
 const ENDED_EVERY: Duration = Duration::from_secs(60);
 
-/// The same while no other node has answered, as after a start.
+/// Initial polling interval, used until a peer responds, such as after startup.
 const FIRST_ENDED_EVERY: Duration = Duration::from_secs(2);
 
 /// Requests that would be rejected if logins were required, from all nodes and the last day.
@@ -22,23 +22,23 @@ const FIRST_ENDED_EVERY: Duration = Duration::from_secs(2);
 pub struct ObservedEverywhere {
     /// False if nothing is recorded, because there is no administrator yet or the settings do not require it.
     pub observing: bool,
-    /// Ids of members that did not answer.
+    /// IDs of members that did not respond.
     pub silent: Vec<u64>,
-    /// Requests, latest first. Their number is limited to what a page can show.
+    /// Requests, newest first, limited to the number that a page can show.
     pub requests: Vec<ObservedRequests>,
 }
 
-/// Logins on all nodes since their starts.
+/// Logins on all nodes since each node started.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LoginsEverywhere {
-    /// Ids of members that did not answer.
+    /// IDs of members that did not respond.
     pub silent: Vec<u64>,
-    /// Logins, latest first. Their number is limited to what a page can show.
+    /// Logins, newest first, limited to the number that a page can show.
     pub logins: Vec<Login>,
 }
 
-/// The use cases of access control that ask the other nodes.
+/// Access control operations that query the other nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct AllNodes<'a> {
     pub(super) access: &'a Access,
@@ -80,7 +80,7 @@ impl AllNodes<'_> {
         }
     }
 
-    /// Ends a login to the console. No connected node renews its tokens any more.
+    /// Logs out a console session. No reachable node renews its tokens afterwards.
     pub async fn end_login(&self, token: &str) {
         let Some(login) = self.access.console_login(token) else {
             return;
@@ -91,7 +91,7 @@ impl AllNodes<'_> {
             .await;
     }
 
-    /// Learns regularly which logins have ended through other nodes; never returns.
+    /// Periodically fetches the logouts that other nodes have handled. Never returns.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -103,7 +103,7 @@ impl AllNodes<'_> {
                 .ask_connected::<Vec<(u64, u64)>>(&Question::EndedLogins {})
                 .await;
             pause = if known.is_empty() {
-                // Nodes of older versions refuse the question.
+                // Nodes that run older versions reject this query.
                 (2 * pause).min(ENDED_EVERY)
             } else {
                 ENDED_EVERY

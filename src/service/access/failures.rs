@@ -1,8 +1,7 @@
-//! Limits the number of wrong passwords. This prevents guessing, and keeps a flood of logins from using up the
-//! processors.
+//! Rate-limits failed logins. This prevents password guessing, and keeps a flood of logins from exhausting the CPU.
 //!
-//! An application that still sends its old password after a change is not a guesser. Repeating one wrong password therefore
-//! ends the attempts with this password only, so that its neighbours at the same address can log in with the new one.
+//! An application that still sends its old password after a change is not guessing. Repeating one wrong password
+//! therefore blocks only that password, so that other clients at the same address can log in with the new one.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -17,7 +16,7 @@ use engine::clock;
 /// Time for which failures are counted.
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// An address may fail this number of times as often as a single user, because offices and proxies share one address.
+/// Ratio of the per-address limit to the per-user limit. Offices and proxies share one address among many users.
 const USERS_OF_ADDRESS: u32 = 20;
 
 /// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`Failures::make_room`].
@@ -26,8 +25,8 @@ const REMEMBERED_MAX: usize = 100_000;
 /// An address together with a user, or an address alone.
 type Source = (IpAddr, Option<Box<str>>);
 
-/// The address that is counted. A single machine usually has a whole /64 network of IPv6 addresses, so they share their
-/// counters.
+/// The address under which failures are counted. A single machine usually has an entire IPv6 /64 network, so those
+/// addresses share their counters.
 fn counted_address(from: IpAddr) -> IpAddr {
     match from.to_canonical() {
         IpAddr::V6(ip) => IpAddr::V6((u128::from(ip) & !u128::from(u64::MAX)).into()),
@@ -46,8 +45,8 @@ pub(super) struct Failures {
 struct Count {
     since: Instant,
     failures: u32,
-    /// For a user: the number of attempts with each wrong password. There are few, since further passwords are refused
-    /// before they are checked.
+    /// For a user: the number of attempts with each wrong password. The map stays small, because additional passwords
+    /// are rejected before they are checked.
     attempts: HashMap<Mark, u32>,
 }
 
@@ -74,7 +73,7 @@ impl Failures {
         }
     }
 
-    /// True if this password may not be checked at present.
+    /// True if this attempt must be rejected without checking the password.
     pub(super) fn are_too_many(&self, from: IpAddr, user: &str, password: &Mark) -> bool {
         let (now, from) = (clock::now(), counted_address(from));
         let counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
@@ -108,8 +107,8 @@ impl Failures {
         }
     }
 
-    /// Drops old counters, and if that is not enough those below their limit: whoever is refused stays refused. At
-    /// least half of the places are free afterwards, so this is rare.
+    /// Evicts expired counters and, if that is not enough, those below their limit, so that blocked clients stay
+    /// blocked. At least half of the capacity is free afterwards, so this runs rarely.
     fn make_room(&self, counted: &mut HashMap<Source, Count>, now: Instant) {
         counted.retain(|_, count| now.duration_since(count.since) < WINDOW);
         if counted.len() > REMEMBERED_MAX / 2 {
@@ -129,7 +128,7 @@ mod tests {
         [number; 32]
     }
 
-    /// True if not even a password that nobody has tried is checked.
+    /// True if even a password that has not been tried yet is rejected unchecked.
     fn refuses(failures: &Failures, from: IpAddr, user: &str) -> bool {
         failures.are_too_many(from, user, &password(9))
     }

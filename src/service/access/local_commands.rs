@@ -1,4 +1,4 @@
-//! Changes that anyone with write access to the data folder may make without a login.
+//! Commands that require no login, only write access to the data directory.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -21,10 +21,10 @@ const EVERYTHING: PageRequest = PageRequest {
 };
 
 impl Access {
-    /// Executes the change and returns the lines of a list, if it is one.
+    /// Executes the command. Returns the output lines of list commands.
     ///
     /// # Errors
-    /// [`Error::Invalid`]: it is impossible. Any other error: trying again may help.
+    /// [`Error::Invalid`] if the command cannot succeed. Any other error can be retried.
     pub async fn run(&self, command: LocalCommand) -> Result<Vec<String>> {
         if !command.only_reads() {
             // Each change first compares with the stored users, which must not be stale.
@@ -169,8 +169,8 @@ impl Access {
         .collect()
     }
 
-    /// Takes a role or a permission away. Over HTTP it is not an error if there is none. The command reports it,
-    /// because a typo would leave the permission in place.
+    /// Removes a role or a permission, and fails if it does not exist. The HTTP API ignores that case, but the command
+    /// reports it, because a typo would leave the permission in place.
     async fn must_change(&self, removal: impl Future<Output = Result<()>>, missing: String) -> Result<()> {
         let rights = || (self.binding_lines(false), self.permission_lines(false));
         let before = rights();

@@ -1,5 +1,5 @@
-//! Successful and failed logins. Each node stores those that it has handled, in memory. Operators get the lists of all
-//! nodes together.
+//! History of successful and failed logins. Each node stores the logins that it has handled, in memory. Operators see
+//! the merged lists of all nodes.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -13,10 +13,10 @@ use engine::clock;
 /// Maximum number of rows of each kind on a node; the oldest are dropped.
 const ROWS_MAX: usize = 10_000;
 
-/// Number of newest rows that are searched for an equal event.
+/// Number of newest rows that are searched for an identical event.
 const LOOKED_AT_MAX: usize = 200;
 
-/// Equal events within this time are combined into one row, ms.
+/// Identical events within this window are merged into one row, in milliseconds.
 const TOGETHER_MS: i64 = 60_000;
 
 /// Maximum number of rows that a node returns, latest first.
@@ -30,11 +30,11 @@ pub enum LoginResult {
     LoggedIn,
     /// Wrong user or password.
     Refused,
-    /// Rejected without checking the password, because there were too many wrong ones.
+    /// Rejected without checking the password, because of too many failed attempts.
     LockedOut,
 }
 
-/// Equal events within a minute.
+/// Identical login events within one minute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Login {
@@ -46,14 +46,14 @@ pub struct Login {
     pub address: String,
     /// Number of events.
     pub count: u64,
-    /// Time of the last event, ms since 1970.
+    /// Time of the last event, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// Id of the node that handled the login.
+    /// ID of the node that handled the login.
     #[serde(default)]
     pub node: u64,
 }
 
-/// Logins on this node. Successful ones are stored separately, so that a flood of failures does not push them out.
+/// Logins on this node. Successful ones are stored separately, so that a flood of failures does not evict them.
 #[derive(Debug, Default)]
 pub(super) struct Logins {
     right: Mutex<VecDeque<Login>>,
@@ -99,7 +99,7 @@ impl Logins {
 }
 
 impl Logins {
-    /// Addresses whose logins were refused since this time because of too many wrong passwords.
+    /// Addresses that were locked out since `since_ms` because of too many failed attempts.
     fn locked_out_since(&self, since_ms: i64) -> BTreeSet<String> {
         let rows = self.of(LoginResult::LockedOut);
         let recent = rows
@@ -120,7 +120,7 @@ pub(crate) fn latest_first(rows: &mut Vec<Login>) {
 }
 
 impl Access {
-    /// Addresses whose logins this node has refused since this time because of too many wrong passwords.
+    /// Addresses that this node has locked out since `since_ms` because of too many failed attempts.
     pub(in crate::service) fn locked_out_since(&self, since_ms: i64) -> BTreeSet<String> {
         self.logins.locked_out_since(since_ms)
     }

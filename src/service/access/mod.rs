@@ -49,32 +49,33 @@ use passwords::Passwords;
 pub use rights::Rights;
 use tokens::Tokens;
 
-/// Time limit for catching up with the leader before a refusal. Without a leader, this node decides by what it knows.
+/// Timeout for catching up with the leader before a request is denied. Without a leader, this node decides from its
+/// local state.
 const CATCH_UP_WITHIN: Duration = Duration::from_millis(300);
 
 /// Access control of a node.
 #[derive(Debug)]
 pub struct Access {
-    /// Changes and lists of users, roles, permissions and API tokens.
+    /// Manages users, roles, permissions and API tokens.
     pub accounts: Accounts,
     log: ReplicatedLog,
     state: Arc<Reader>,
-    /// Shares the questions to the leader before refusals.
+    /// Coalesces the queries to the leader that precede denials.
     freshness: Freshness,
     settings: settings::Access,
     tokens: Tokens,
     passwords: Passwords,
     failures: Failures,
-    /// Requests that were refused, or would be if logins were required.
+    /// Requests that were rejected, or would be if logins were required.
     pub observed: Observed,
     logins: Logins,
     /// Tokens for the command line on this machine.
     tickets: tickets::Tickets,
-    /// Logins with accounts of the company.
+    /// Authenticates external accounts.
     company: company::CompanyLogins,
 }
 
-/// What a client sends to identify itself, unchanged.
+/// The unverified credentials that a client sends.
 #[derive(Clone, Copy, Default)]
 pub struct Credentials<'a> {
     /// A token from a login, or an API token.
@@ -94,15 +95,15 @@ pub enum Needs<'a> {
     Login,
     /// Permission for an action on a resource.
     Resource(Resource<'a>, Action),
-    /// Permission to read anything of a kind in a namespace and, if one is given, in a group. The client is only told
-    /// of what it may read.
+    /// Permission to read at least one resource of a kind in a namespace and, optionally, a group. Results are filtered
+    /// to what the client may read.
     AnyOf(Kind, &'a str, Option<&'a str>),
-    /// The role of administrators.
+    /// The administrator role.
     Administrator,
 }
 
 impl Access {
-    /// Creates this part of the services.
+    /// Creates the access control service.
     pub fn new(shared: &Shared, settings: settings::Access, company: company::CompanyLogins) -> Access {
         Access {
             accounts: Accounts::new(shared, &settings),
@@ -138,7 +139,7 @@ impl Access {
             },
             Area::Administration => match self.settings.administration {
                 Guarded::Never => LoginRequirement::Never,
-                // A password in the settings asks for logins, also before the administrator is created.
+                // A password in the settings enables authentication, even before the administrator is created.
                 Guarded::FromFirstAdministrator if self.settings.first_administrator.is_none() => {
                     LoginRequirement::WithAdministrator
                 }
@@ -149,8 +150,8 @@ impl Access {
         }
     }
 
-    /// Runs the access check of a request that may write. `check` also returns whether the request has a password
-    /// instead of a token. The result names the access data that the check has used, for [`Caller::authorization`].
+    /// Runs the access check of a request that may write. `check` also returns whether the request uses a password
+    /// instead of a token. The result identifies the access data that the check used, for [`Caller::authorization`].
     ///
     /// [`Caller::authorization`]: crate::service::Caller::authorization
     pub(crate) async fn authorize<Refusal, Check>(
@@ -168,7 +169,8 @@ impl Access {
             if requirement == LoginRequirement::Never {
                 return Ok((who, None));
             }
-            // The check reads the access data several times. If they changed meanwhile, it may have mixed revisions.
+            // The check reads the access data several times. If the data changed in between, the check may have mixed
+            // revisions.
             if directory.revision() == self.state.access_revision() {
                 return Ok((
                     who,
@@ -182,7 +184,7 @@ impl Access {
         }
     }
 
-    /// How applications are protected: by the settings of this node or, without one, by the cluster-wide switch.
+    /// How applications are protected: by the setting of this node or, if that is unset, by the cluster-wide switch.
     fn applications(&self) -> Guarded {
         match self.settings.applications {
             Some(guarded) => guarded,
@@ -196,7 +198,7 @@ impl Access {
         self.guards(Area::Access) && !self.state.access().has_begun()
     }
 
-    /// Determines the identity of a client. Missing credentials give [`Identity::Nobody`]; wrong ones are an error.
+    /// Authenticates a client. Missing credentials yield [`Identity::Nobody`]; invalid ones are an error.
     ///
     /// # Errors
     /// The reason for which the credentials were rejected.
@@ -228,7 +230,8 @@ impl Access {
         }
     }
 
-    /// Who a token stands for, whether or not logins are required. [`Identity::Nobody`] if it is not valid.
+    /// The identity that a token represents, whether or not logins are required. [`Identity::Nobody`] if the token is
+    /// invalid.
     pub async fn bearer(&self, token: Option<&str>, from: IpAddr) -> Identity {
         let credentials = Credentials {
             token,
@@ -242,7 +245,7 @@ impl Access {
         *who != Identity::Nobody && self.permit(who, &Needs::Administrator).is_ok()
     }
 
-    /// Checks that a client has the right that a request requires.
+    /// Checks that a client has the permission that a request requires.
     ///
     /// # Errors
     /// The client is not logged in, or has no permission.
@@ -277,7 +280,7 @@ impl Access {
         if allowed { Ok(()) } else { Err(Denied::NotAllowed) }
     }
 
-    /// The part of a list that a client may see, in one namespace or in all. An error if it may read nothing there.
+    /// The subset of a list that a client may see, in one namespace or in all. Fails if the client may read nothing.
     ///
     /// # Errors
     /// As [`Access::permit`].
@@ -291,13 +294,13 @@ impl Access {
             .ok_or(Denied::NotAllowed)
     }
 
-    /// To be called before a client with these credentials is refused. The user, password or right may have been changed
-    /// through another node a moment ago, so this node catches up with the leader, with one question for all who wait.
+    /// Call before rejecting a client with these credentials. The user, password or permission may have just been
+    /// changed through another node, so this node catches up with the leader, using one query for all waiting requests.
     /// Returns whether the check must be repeated.
     pub async fn has_news(&self, credentials: &Credentials<'_>, denied: Denied) -> bool {
         let may_change = match denied {
             Denied::NotAllowed | Denied::OnlyForApplications => true,
-            // A password was already checked against what the leader knows.
+            // A password was already checked against the leader's state.
             Denied::NoUser | Denied::Token(TokenError::Expired) => credentials.token.is_some(),
             Denied::NoAdministrator => true,
             Denied::NotLoggedIn
@@ -336,7 +339,7 @@ impl Access {
             .map(|(header, _)| header.as_str())
     }
 
-    /// The error for a client without a login.
+    /// The error for an unauthenticated client.
     fn unknown(&self) -> Denied {
         let is_awaited = self.settings.first_administrator.is_some() && !self.state.access().has_begun();
         if is_awaited || self.state.feature_level() < ACCESS_LEVEL && !self.state.access().has_begun() {
@@ -346,7 +349,7 @@ impl Access {
         }
     }
 
-    /// The present users, roles and permissions. The value is a snapshot that never changes.
+    /// An immutable snapshot of the current users, roles and permissions.
     pub fn directory(&self) -> Arc<Directory> {
         self.state.access()
     }

@@ -1,5 +1,5 @@
-//! Records requests of applications that are refused, or would be if logins were required. Operators can thus see which
-//! clients have to be changed before they require logins, and which still have to be changed afterwards.
+//! Records application requests that are rejected, or would be if logins were required. This shows operators which
+//! clients must be updated before they require logins, and which still need updating afterwards.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -15,19 +15,19 @@ use engine::clock;
 use engine::cluster::Failures;
 use engine::settings::Guarded;
 
-/// Maximum number of different rows. Further requests are only counted.
+/// Maximum number of distinct rows. Additional requests are only counted.
 const ROWS_MAX: usize = 10_000;
 
 /// Maximum number of rows that a node returns, latest first.
 pub(crate) const LISTED_MAX: usize = 1_000;
 
-/// Maximum length of each text that a client sends about itself, in bytes.
+/// Maximum length of each string that a client reports about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
 
-/// Time after which a row without new requests is removed, ms.
+/// Time after which a row without new requests is removed, in milliseconds.
 const KEPT_MS: i64 = 24 * 3_600 * 1_000;
 
-/// A request that is refused, or would be if logins were required.
+/// A request that is rejected, or would be if logins were required.
 #[derive(Clone, Copy, Debug)]
 pub struct Refusable<'a> {
     /// Remote address of the connection.
@@ -54,21 +54,22 @@ pub struct ObservedRequests {
     pub application: String,
     /// The user; may be empty.
     pub user: String,
-    /// Where the user logs in: `ldap`, or the address of a provider. Empty for a password here, and without a login.
+    /// Authentication source of the user: `ldap`, or the URL of a provider. Empty for local users and anonymous
+    /// requests.
     #[serde(default)]
     pub source: String,
     /// Kind of request.
     pub request: String,
-    /// Reason of the refusal.
+    /// Reason for the rejection.
     pub reason: String,
-    /// True if the requests were refused; false if they were served because no login was required.
+    /// True if the requests were rejected; false if they were served because no login was required.
     #[serde(default)]
     pub refused: bool,
     /// Number of requests.
     pub count: u64,
-    /// Time of the first one, ms since 1970.
+    /// Time of the first request, as Unix time in milliseconds.
     pub first_ms: i64,
-    /// Time of the last one, ms since 1970.
+    /// Time of the last request, as Unix time in milliseconds.
     pub last_ms: i64,
 }
 
@@ -77,11 +78,11 @@ pub struct ObservedRequests {
 pub struct Observed {
     rows: Mutex<HashMap<u64, ObservedRequests>>,
     hasher: RandomState,
-    /// Number of requests that were served and would be refused.
+    /// Number of served requests that would be rejected if logins were required.
     refusable: AtomicU64,
-    /// Number of refused requests.
+    /// Number of rejected requests.
     refused: AtomicU64,
-    /// Addresses whose refused requests were logged recently.
+    /// Addresses whose rejected requests were logged recently.
     logged: Failures<IpAddr>,
 }
 
@@ -97,22 +98,22 @@ impl Default for Observed {
     }
 }
 
-/// How a request was answered.
+/// Outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Answered {
-    /// It was served, because no login was required.
+    /// Served, because no login was required.
     Served,
-    /// It was refused.
+    /// Rejected.
     Refused,
 }
 
 impl Observed {
-    /// Records a request that was served, and would be refused if logins were required.
+    /// Records a request that was served, but would be rejected if logins were required.
     pub fn note_served(&self, request: &Refusable<'_>, denied: Denied) {
         self.note(request, Answered::Served, denied, clock::wall_ms());
     }
 
-    /// Records a request that was refused. It is also logged, once a minute for each address.
+    /// Records a rejected request. Also logs it, at most once a minute per address.
     pub fn note_refused(&self, request: &Refusable<'_>, denied: Denied) {
         self.note(request, Answered::Refused, denied, clock::wall_ms());
         if let Some(silent) = self.logged.note(request.from, clock::now()) {
@@ -130,18 +131,18 @@ impl Observed {
         }
     }
 
-    /// Records that a client still holds something that would be rejected now, such as a subscription. The request for
-    /// it may be long ago, so it is not counted.
+    /// Records that a client still holds something that would now be rejected, such as a subscription. The original
+    /// request may be old, so it is not counted.
     pub fn note_held(&self, request: &Refusable<'_>, denied: Denied) {
         self.seen(request, Answered::Served, denied, clock::wall_ms(), 0);
     }
 
-    /// Number of requests so far that were served and would be refused if logins were required.
+    /// Total number of served requests that would be rejected if logins were required.
     pub fn refusable(&self) -> u64 {
         self.refusable.load(Ordering::Relaxed)
     }
 
-    /// Number of refused requests of applications so far.
+    /// Total number of rejected application requests.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
@@ -237,9 +238,9 @@ impl Access {
         self.applications() == Guarded::FromFirstAdministrator && self.state.access().has_begun()
     }
 
-    /// The user and the reason to record for a refused request. The user is the verified one, the one whom a token was issued
-    /// to, or else the one that the client claims. A locked user is told that the token has expired, so that SDKs log in
-    /// again; operators get the true reason.
+    /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the
+    /// token, or else the one that the client claims. A locked user receives a token-expired error, so that SDKs log in
+    /// again; operators see the real reason.
     pub(crate) fn explain(
         &self,
         who: &Identity,
@@ -247,7 +248,7 @@ impl Access {
         denied: Denied,
     ) -> (String, Denied) {
         let has_ended = matches!(denied, Denied::NoUser | Denied::Token(TokenError::Expired));
-        // Read as at the time 0, so that only the signature counts.
+        // Verify as of time 0, so that only the signature is checked.
         let claims = credentials
             .token
             .filter(|_| has_ended)

@@ -1,5 +1,5 @@
-//! Verifies passwords. A bcrypt hash takes 50 ms of processor time. It is therefore calculated on separate threads, and
-//! passwords that were correct once are remembered, because some SDKs send user and password with every request.
+//! Verifies passwords. A bcrypt hash takes 50 ms of CPU time, so it is computed on separate threads. Verified passwords
+//! are cached, because some SDKs send the user name and password with every request.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
@@ -10,22 +10,22 @@ use tokio::sync::Semaphore;
 
 use domain::access::PasswordHash;
 
-/// Maximum number of remembered passwords. Beyond it all are forgotten.
+/// Maximum number of cached passwords. The cache is cleared when this is exceeded.
 const REMEMBERED_MAX: usize = 10_000;
 
 /// Hash of a random password. It is checked for unknown users, so that the response time does not reveal whether a user
 /// exists.
 const NOBODY: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
 
-/// Stands for a user's hash and a password, without revealing them.
+/// Fingerprint of a user's hash and a password that reveals neither.
 pub(super) type Mark = [u8; 32];
 
 /// Verifies passwords.
 pub(super) struct Passwords {
-    /// Random key of this process. Without it, remembered values are useless for guessing passwords.
+    /// Random per-process key. Without it, cached fingerprints are useless for guessing passwords.
     key: [u8; 32],
     right: Mutex<HashSet<Mark>>,
-    /// Allows hashes to be calculated on at most half of the processors.
+    /// Limits hashing to half of the CPU cores.
     places: Semaphore,
 }
 
@@ -45,17 +45,18 @@ impl Passwords {
         }
     }
 
-    /// True if this password was correct for this hash before.
+    /// True if this password has already been verified against this hash.
     pub(super) fn is_known(&self, hash: &PasswordHash, password: &str) -> bool {
         self.lock().contains(&self.mark(Some(hash), password))
     }
 
-    /// True if the password matches the hash. `None` for an unknown user: the result is false, after the same time.
+    /// True if the password matches the hash. Pass `None` for an unknown user: the call takes the same time and returns
+    /// false.
     pub(super) async fn verify(&self, hash: Option<PasswordHash>, password: &str) -> bool {
         let Ok(_place) = self.places.acquire().await else {
             return false;
         };
-        // While this login was waiting, an equal one may have verified the password.
+        // A concurrent login may have verified the same password while this one was waiting.
         if hash.as_ref().is_some_and(|hash| self.is_known(hash, password)) {
             return true;
         }
@@ -80,8 +81,8 @@ impl Passwords {
         self.right.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Value to remember for a password. It contains the hash, which changes with the password, so an old password is no
-    /// longer recognised as correct. `None` for an unknown user.
+    /// Computes the cache key for a password. It covers the hash, which changes with the password, so an old password
+    /// no longer matches. `hash` is `None` for an unknown user.
     pub(super) fn mark(&self, hash: Option<&PasswordHash>, password: &str) -> Mark {
         let mac = Hmac::<Sha256>::new_from_slice(&self.key).expect("HMAC accepts keys of any length");
         let mac = mac

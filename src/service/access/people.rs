@@ -1,4 +1,4 @@
-//! The users as administrators see them: where each one logs in, the roles and where they come from, the last login.
+//! The user list for administrators: authentication source, roles and their origin, and last login.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -13,52 +13,52 @@ use crate::service::questions::Question;
 use domain::access::CompanyUser;
 use domain::model::{Page, PageRequest};
 
-/// Times of last logins by user, ms since 1970.
+/// Time of the last login by user, as Unix time in milliseconds.
 pub(in crate::service) type LastLogins = BTreeMap<String, i64>;
 
 /// A user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedUser {
-    /// The user's name here.
+    /// Local user name.
     pub username: String,
-    /// Where the user logs in: `ldap`, or the address of a provider. `None` for a password here.
+    /// Authentication source: `ldap`, or the URL of a provider. `None` for a local user.
     pub source: Option<String>,
-    /// Present name there.
+    /// Current name in the external source.
     pub company_name: Option<String>,
-    /// True if the provider has not told the groups.
+    /// True if the provider did not send the groups.
     pub lacks_groups: bool,
-    /// The claim that is missing then.
+    /// Name of the missing groups claim, if any.
     pub missing_claim: Option<String>,
-    /// Roles that were given here.
+    /// Roles that were assigned locally.
     pub roles: Vec<String>,
-    /// Roles that groups of the company give.
+    /// Roles mapped from SSO or LDAP groups.
     pub mapped_roles: Vec<String>,
     /// True if the user cannot log in.
     pub locked: bool,
-    /// True if the user can neither be deleted nor locked, nor lose that role.
+    /// True if the user is the last administrator, who cannot be deleted, locked or demoted.
     pub is_last_administrator: bool,
-    /// Time of the last login that a node remembers, ms since 1970.
+    /// Time of the last login known to any node, as Unix time in milliseconds.
     pub last_login_ms: Option<i64>,
 }
 
-/// Somebody who is logged in and may do nothing.
+/// Information for a logged-in user who has no role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Outsider {
-    /// Administrators who can change that. Not all, if there are many.
+    /// Administrators who can assign a role. The list is truncated if there are many.
     pub administrators: Vec<String>,
-    /// True if the provider has not told the groups.
+    /// True if the provider did not send the groups.
     pub lacks_groups: bool,
-    /// The claim that is missing then.
+    /// Name of the missing groups claim, if any.
     pub missing_claim: Option<String>,
 }
 
-/// Number of administrators that a user without roles is told of.
+/// Maximum number of administrators that are shown to a user without roles.
 const ADMINISTRATORS_NAMED_MAX: usize = 5;
 
 impl Access {
-    /// Set for a user without any role: whom to ask for one.
+    /// For a user without any role, returns the administrators to contact.
     pub fn outsider(&self, who: &Identity) -> Option<Outsider> {
         let Identity::User(name) = who else { return None };
         let directory = self.directory();
@@ -134,7 +134,7 @@ impl AllNodes<'_> {
         })
     }
 
-    /// Accounts of the company that could not log in on any node, because another user has their name. Latest first.
+    /// External accounts on all nodes that could not log in because another user has their name, newest first.
     pub async fn strangers_everywhere(&self) -> Vec<Stranger> {
         let mut all = self.access.strangers();
         for strangers in self

@@ -1,15 +1,15 @@
-//! Result of checking what a client is told of against its present permissions.
+//! Result of rechecking a client's subscriptions against its current permissions.
 
 use std::ops::Add;
 
-/// Numbers of listened configs, subscribed services and watched patterns.
+/// Counts of affected config listeners, service subscriptions and watch patterns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reviewed {
-    /// Number of those that are withheld from now on.
+    /// Number that were suspended by this check.
     pub ended: usize,
-    /// Number of those that the client is told of again.
+    /// Number that were resumed by this check.
     pub revived: usize,
-    /// Number of those that are withheld now.
+    /// Total number that are now suspended.
     pub withheld: usize,
 }
 

@@ -13,11 +13,12 @@ impl Access {
     /// Checks a permission. Everything is allowed while the caller's area requires no login.
     ///
     /// # Errors
-    /// The caller lacks the permission.
+    /// The caller does not have the permission.
     pub fn allow(&self, caller: &Caller, needs: &Needs<'_>) -> Result<()> {
         if self.guards(caller.area) {
             self.permit(&caller.who, needs)?;
-            // Writes are confirmed against the revision at which the request was admitted. So that must allow them too.
+            // Writes are confirmed against the revision at which the request was admitted, so that revision must also
+            // allow them.
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
@@ -37,7 +38,7 @@ impl Access {
     }
 }
 
-/// A caller with the means to check its permissions, for work that continues after the request.
+/// A caller bundled with its permission checks, for work that continues after the request.
 #[derive(Clone, Debug)]
 pub struct Rights {
     access: Arc<Access>,
@@ -62,10 +63,11 @@ impl Rights {
             .allow(&self.caller, &Needs::Resource(*resource, action))
     }
 
-    /// Checks the permissions for a request about many resources. The caller of this leaves out what is not permitted.
+    /// Checks the permissions for a request that covers many resources. The calling code must omit those that are not
+    /// permitted.
     ///
     /// # Errors
-    /// None is permitted.
+    /// None of the resources is permitted.
     pub fn permit_some<'r>(
         &self,
         resources: impl Iterator<Item = Resource<'r>>,
@@ -86,7 +88,7 @@ impl Rights {
         Ok(())
     }
 
-    /// Checks the permission for something that affects all namespaces.
+    /// Checks the permission for an operation that affects all namespaces.
     ///
     /// # Errors
     /// As [`Access::allow`].
@@ -94,10 +96,10 @@ impl Rights {
         self.access.allow(&self.caller, &Needs::Administrator)
     }
 
-    /// The part of a list that the caller may see, in one namespace or in all.
+    /// The subset of a list that the caller may see, in one namespace or in all.
     ///
     /// # Errors
-    /// It may read nothing there.
+    /// The caller may read nothing in that scope.
     pub fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<Visible> {
         let Rights { access, caller } = self;
         let find = || access.visible(&caller.who, kind, namespace.map(NamespaceId::as_str));
@@ -124,7 +126,7 @@ impl Rights {
             .unwrap_or_else(|_denied| Visible::nothing())
     }
 
-    /// Records that the request, or a part of it, was refused.
+    /// Records that the request, or a part of it, was rejected.
     pub fn note_refused(&self, denied: Denied) {
         if let Some(request) = refusable(&self.caller) {
             self.access.observed.note_refused(&request, denied);

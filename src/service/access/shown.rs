@@ -1,8 +1,8 @@
-//! The logins that a client has shown on its gRPC connection.
+//! The credentials that a client has presented on its gRPC connection.
 //!
-//! SDKs send a login only with requests about configs, services and locks. A client that waits for changes sends nothing
-//! but health checks, without a login, for hours. So its latest request does not say who it is: a login counts until the
-//! connection ends, or until the user or API token is deleted or a new password ends the user's logins.
+//! SDKs send credentials only with config, service and lock requests. A client that waits for changes may send nothing
+//! but anonymous health checks for hours, so its latest request does not identify it. Credentials therefore stay valid
+//! until the connection closes, the user or API token is deleted, or a password change revokes the user's logins.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,15 +11,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::{Access, Credentials, Denied, Identity, Needs, tokens};
 use domain::access::{Directory, Kind, TokenError, TokenHash, User, Visible};
 
-/// Maximum number of logins that are remembered for a connection; the oldest is forgotten. An SDK uses one at a time,
-/// and two while it renews its token.
+/// Maximum number of credentials stored per connection; the oldest are evicted. An SDK uses one at a time, and two
+/// while it renews its token.
 const SHOWN_MAX: usize = 4;
 
-/// Time for which a token of the identity provider counts after its end for what was begun with it, seconds. Nobody can
-/// withdraw it here.
+/// Time after expiry for which a token of the identity provider still authorizes operations that were started with it,
+/// in seconds. This server cannot revoke such a token.
 const PROGRAM_S_MAX: u64 = 24 * 3_600;
 
-/// Logins that were valid when a client showed them.
+/// Credentials that were valid when a client presented them.
 #[derive(Default)]
 pub struct ShownLogins(Mutex<Vec<ShownLogin>>);
 
@@ -37,14 +37,14 @@ struct ShownLogin {
     proven: Proven,
 }
 
-/// What a login belongs to, as it was when the login was first shown.
+/// The principal of the credentials, as it was when they were first presented.
 #[derive(Clone)]
 enum Proven {
     User(Arc<User>),
     ApiToken(TokenHash),
-    /// A token of the identity provider that ends at this time, seconds since 1970.
+    /// A token of the identity provider, with its expiry as Unix time in seconds.
     Program(u64),
-    /// Whoever can read the settings or the data folder.
+    /// Any caller with read access to the settings or the data directory.
     Machine,
 }
 
@@ -61,8 +61,8 @@ impl Proven {
 }
 
 impl ShownLogin {
-    /// False if the user or API token was deleted, even if there is another one with the same name, and if a new
-    /// password has ended the user's logins.
+    /// False if the user or API token was deleted, even if it was recreated with the same name, or if a password change
+    /// has revoked the user's logins.
     fn counts(&self, directory: &Directory) -> bool {
         match (&self.proven, &self.who) {
             (Proven::User(then), Identity::User(name)) => directory
@@ -76,8 +76,8 @@ impl ShownLogin {
         }
     }
 
-    /// True if the user has the same password as when this login was first shown. Of a password that the company knows,
-    /// nobody can say so.
+    /// True if the user's password has not changed since these credentials were first presented. This cannot be
+    /// determined for an external account.
     fn is_unchanged(&self, directory: &Directory) -> bool {
         match (&self.proven, &self.who) {
             (Proven::User(then), Identity::User(name)) => {
@@ -89,12 +89,13 @@ impl ShownLogin {
 }
 
 impl ShownLogins {
-    /// Remembers a login. Returns whether it is new.
+    /// Stores credentials. Returns whether they are new.
     fn add(&self, login: ShownLogin) -> bool {
         let mut shown = self.lock();
         let is_known = |one: &ShownLogin| one.who == login.who && one.token == login.token;
         if let Some(known) = shown.iter_mut().find(|one| is_known(one)) {
-            // A token belongs to the password with which it was first shown. A password proves the present one.
+            // A token stays bound to the password that was current when it was first presented. A password always
+            // proves the current one.
             let is_renewed = login.token.is_none() && !known.proven.is_same(&login.proven);
             if is_renewed {
                 *known = login;
@@ -108,7 +109,7 @@ impl ShownLogins {
         true
     }
 
-    /// Forgets all logins.
+    /// Removes all credentials.
     pub(in crate::service) fn clear(&self) {
         self.lock().clear();
     }
@@ -126,11 +127,11 @@ impl ShownLogins {
 }
 
 impl Access {
-    /// As [`Access::identify`], for a request on a connection with these logins. A token that was valid when this
-    /// connection first used it is accepted after its expiry, as long as the user and the password stay the same: some
-    /// clients never log in again (docs/operations.md, "Clients").
+    /// Like [`Access::identify`], for a request on a connection with these credentials. A token that was valid when
+    /// this connection first used it is accepted after its expiry, as long as the user and the password are unchanged,
+    /// because some clients never log in again (docs/operations.md, "Clients").
     ///
-    /// Returns also whether the login is new on this connection.
+    /// Also returns whether the credentials are new on this connection.
     ///
     /// # Errors
     /// As for [`Access::identify`].
@@ -163,14 +164,14 @@ impl Access {
         Ok((who, is_new))
     }
 
-    /// `None` without a login, and if the user was changed a moment ago.
+    /// `None` for an anonymous client, or if the user has just been changed.
     fn proven(&self, who: &Identity, credentials: &Credentials<'_>) -> Option<Proven> {
         Some(match who {
             Identity::Nobody | Identity::Follower => return None,
             Identity::User(name) => {
                 let user = Arc::clone(self.directory().user(name)?);
-                // IMPORTANT: the token must be checked after the user was read. Otherwise a token that a new password
-                // has ended could be stored with that password.
+                // IMPORTANT: the token must be checked after the user is read. Otherwise a token that a password change
+                // has revoked could be stored with the new password.
                 if let Some(token) = credentials.token {
                     self.token_user(token).ok()?;
                 }
@@ -182,7 +183,7 @@ impl Access {
         })
     }
 
-    /// The identities that a client has proven on its connection, latest first.
+    /// The identities that a client has authenticated as on its connection, newest first.
     pub fn identities(&self, shown: &ShownLogins) -> Vec<Identity> {
         let directory = self.directory();
         let shown = shown.lock();
@@ -190,7 +191,7 @@ impl Access {
         valid.map(|login| login.who.clone()).collect()
     }
 
-    /// Checks that one of these identities has the right.
+    /// Checks that at least one of these identities has the permission.
     ///
     /// # Errors
     /// As for [`Access::permit`].

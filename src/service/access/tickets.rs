@@ -1,4 +1,4 @@
-//! Tokens for the command line on the machine of this node. They are given to anyone who can write to the data folder,
+//! Tokens for the command line on this node's machine. They are issued to any user who can write to the data directory,
 //! are stored only in memory, and are valid only on this node.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,7 +12,7 @@ use engine::clock;
 /// Validity of a token.
 const FOR: Duration = Duration::from_secs(600);
 
-/// Maximum number of valid tokens. A further one replaces the oldest.
+/// Maximum number of valid tokens. An additional one evicts the oldest.
 const MAX: usize = 16;
 
 /// Prefix of these tokens, by which other tokens are excluded quickly.

@@ -1,4 +1,4 @@
-//! Signs tokens of logins, and remembers those that were verified.
+//! Signs login tokens and caches verified ones.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -11,13 +11,13 @@ use domain::access::{Claims, ConsoleLogin, Directory, EndedLogins, TokenError, T
 use engine::clock;
 
 /// Sent in place of a token while applications need no login (nacos-protocol.md, "Logins"). Some SDKs do not start
-/// without one. It opens nothing.
+/// without one. It grants no access.
 pub(super) const NO_TOKEN: &str = "AUTH_DISABLED";
 
-/// Maximum lifetime of the tokens of users who log in with accounts of the company, seconds.
+/// Maximum token lifetime for users with an external account, in seconds.
 const COMPANY_S_MAX: u32 = 24 * 3_600;
 
-/// Maximum number of remembered tokens. Beyond it all are forgotten.
+/// Maximum number of cached tokens. The cache is cleared when this is exceeded.
 const REMEMBERED_MAX: usize = 65_536;
 
 /// Verified tokens, and the keys that verify them.
@@ -25,11 +25,11 @@ const REMEMBERED_MAX: usize = 65_536;
 pub(super) struct Tokens {
     checked: RwLock<HashMap<Box<str>, Checked>>,
     kept: RwLock<Option<Kept>>,
-    /// Logins to the console that have ended.
+    /// Console sessions that were logged out.
     ended: Mutex<EndedLogins>,
 }
 
-/// Keys, and the secrets in the replicated state that they were made of.
+/// Cached keys, and the secrets in the replicated state from which they were derived.
 #[derive(Clone, Debug)]
 struct Kept {
     secret: Option<Arc<str>>,
@@ -67,7 +67,7 @@ impl Access {
             });
         }
         let now_s = now_s();
-        // Forgets the verified tokens if the keys have changed.
+        // Clears the token cache if the keys have changed.
         let keys = self.keys();
         let known = self
             .tokens
@@ -95,8 +95,8 @@ impl Access {
         let claims = keys.read(token, now_s)?;
         let directory = self.directory();
         let secrets = directory.secrets();
-        // A cluster that was restored from a backup uses the log indexes after the backup a second time. A token of the
-        // cluster before counts as one from the moment of the restore, so that a new password ends it.
+        // A cluster that was restored from a backup reuses the log indexes after the backup. A token of the previous
+        // cluster is treated as issued at the time of the restore, so that a password change revokes it.
         let is_foreign = !secrets.cluster.is_empty() && claims.cluster.as_deref() != Some(&*secrets.cluster);
         let latest = if is_foreign { secrets.since } else { u64::MAX };
         let checked = Checked {
@@ -131,7 +131,7 @@ impl Access {
             true => self.settings.console_ttl_s,
             false => self.settings.token_ttl_s,
         };
-        // Whoever has left the company has no token for longer.
+        // Bounds how long a user keeps a valid token after the external account is closed.
         let most_s = if known.company.is_some() {
             COMPANY_S_MAX
         } else {
@@ -155,8 +155,8 @@ impl Access {
         Some((self.keys()?.sign(&claims), lifetime_s))
     }
 
-    /// A new token for a login to the console, and its lifetime in seconds. `None` while the present token has more than
-    /// half of its time left, and if the login has ended or was revoked.
+    /// Returns a new token for a console session, and its lifetime in seconds. `None` while the current token has more
+    /// than half of its lifetime left, or if the session was logged out or revoked.
     pub fn renewed(&self, token: &str) -> Option<(String, u32)> {
         // Checks more than the signature: a former cluster's tokens may have been revoked by a restore.
         self.token_user(token).ok()?;
@@ -171,7 +171,7 @@ impl Access {
         Some((keys.sign(&renewed), lifetime_s))
     }
 
-    /// The login to the console that a token belongs to, and when its last token expires, seconds since the epoch.
+    /// The console session that a token belongs to, and the expiry of its last token as Unix time in seconds.
     pub(super) fn console_login(&self, token: &str) -> Option<(u64, u64)> {
         let now_s = now_s();
         let claims = self.keys()?.read(token, now_s).ok()?;
@@ -182,7 +182,7 @@ impl Access {
         Some((claims.console?.id, until_s))
     }
 
-    /// Notes logins to the console that have ended: this node renews none of their tokens any more.
+    /// Records console logouts: this node no longer renews the tokens of those sessions.
     pub(in crate::service) fn note_ended(&self, logins: &[(u64, u64)]) {
         let (mut ended, now_s) = (self.ended(), now_s());
         for (login, until_s) in logins {
@@ -190,7 +190,7 @@ impl Access {
         }
     }
 
-    /// Logins to the console that have ended, for another node.
+    /// Console sessions that were logged out, for reporting to another node.
     pub(in crate::service) fn ended_logins(&self) -> Vec<(u64, u64)> {
         self.ended().all().collect()
     }
@@ -199,8 +199,8 @@ impl Access {
         self.tokens.ended.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The keys for tokens; `None` while there is no secret. New ones are made when the secrets in the state change, and
-    /// tokens that were verified with the old ones are forgotten.
+    /// The token keys; `None` while there is no secret. When the secrets in the state change, new keys are derived and
+    /// the token cache is cleared.
     pub(super) fn keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.directory();
         let kept = self.tokens.kept.read().unwrap_or_else(PoisonError::into_inner);
@@ -225,8 +225,8 @@ impl Access {
     }
 }
 
-/// The keys of a node. The first secret of its settings signs as soon as the other nodes know it; until then, and
-/// without settings, the secret of the cluster does.
+/// The keys of a node. The first secret in its settings is used for signing once the other nodes know it. Until then,
+/// or if none is configured, the cluster secret is used.
 fn keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
     let (made, secrets) = (directory.secret(), directory.secrets());
     let own = own.map(TokenKeys::secrets).unwrap_or_default();
@@ -252,7 +252,7 @@ fn keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
     Some(keys)
 }
 
-/// Compares two secrets. The time that it takes does not reveal where they differ.
+/// Compares two secrets in constant time.
 pub(in crate::service) fn equal(one: &str, other: &str) -> bool {
     let key = rand::random::<[u8; 32]>();
     let mac = |text: &str| Hmac::<Sha256>::new_from_slice(&key).map(|mac| mac.chain_update(text));

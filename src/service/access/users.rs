@@ -1,4 +1,4 @@
-//! Logins of users with a name and a password.
+//! Login with user name and password.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,10 +13,11 @@ use engine::error::{Error, Result};
 
 /// Sent in place of a token while applications need no login (nacos-protocol.md, "Logins").
 const NO_TOKEN: &str = "AUTH_DISABLED";
-/// Time for which clients keep that value, seconds. It is short, so that they log in soon after logins become required.
+/// Time for which clients keep the placeholder token, in seconds. It is short, so that they log in soon after logins
+/// become required.
 const NO_TOKEN_TTL_S: u32 = 600;
 
-/// Time for which a login waits for what the leader stores after the first start, and interval of the checks.
+/// How long a login waits for the data that the leader stores after the first start, and the polling interval.
 const SOON: Duration = Duration::from_secs(2);
 const SOON_POLL: Duration = Duration::from_millis(20);
 
@@ -27,18 +28,18 @@ pub struct Welcome {
     pub user: String,
     /// The token.
     pub token: String,
-    /// Validity of the token, seconds.
+    /// Lifetime of the token, in seconds.
     pub ttl_s: u32,
     /// True if the user is an administrator.
     pub is_administrator: bool,
 }
 
 impl Access {
-    /// Logs a user in. While applications need no login, a wrong password gives a token without any rights: SDKs whose
-    /// settings contain a user would not start otherwise. The console sets `strict` and gets an error.
+    /// Logs a user in. While applications need no login, a wrong password yields a token without permissions; otherwise
+    /// SDKs that are configured with a user would not start. The console sets `strict` and gets an error.
     ///
     /// # Errors
-    /// User or password are wrong.
+    /// The user name or password is wrong.
     pub async fn login(
         &self,
         user: &str,
@@ -81,7 +82,7 @@ impl Access {
         })
     }
 
-    /// Waits briefly until this is true.
+    /// Waits briefly for a condition to become true.
     pub(super) async fn soon(&self, is_true: impl Fn(&Access) -> bool) {
         let until = clock::now() + SOON;
         while !is_true(self) && clock::now() < until {
@@ -89,8 +90,8 @@ impl Access {
         }
     }
 
-    /// The user, if the password is correct. Names without a password here are asked of the company's directory, if there
-    /// is one.
+    /// Returns the user if the password is correct. Names without a local password are checked against LDAP, if
+    /// configured.
     pub(super) async fn check_password(
         &self,
         user: &str,
@@ -147,7 +148,8 @@ impl Access {
         Denied::NoUser
     }
 
-    /// The user who has just shown the right password. Whoever does not know it is not told that the user is locked.
+    /// Checks that a user who has just authenticated is not locked. The lock is not revealed to callers without the
+    /// correct password.
     fn unlocked(&self, user: &str) -> std::result::Result<Arc<str>, Denied> {
         let is_locked = self.directory().user(user).is_some_and(|user| user.locked);
         if is_locked {
@@ -157,9 +159,8 @@ impl Access {
         }
     }
 
-    /// The setup code, which is printed to the log of every node and proves that someone can read it. It is the same on
-    /// all nodes. `None` while the cluster has no secret that it can be derived from, and once there has been an
-    /// administrator.
+    /// The setup code, which is printed to the log of every node and proves access to that log. It is the same on all
+    /// nodes. `None` while the cluster has no secret to derive it from, and once an administrator has been created.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.directory();
         let secret = directory.secret().filter(|_| !directory.has_begun())?;
@@ -177,10 +178,10 @@ impl Access {
         self.directory().has_begun()
     }
 
-    /// Checks the present password of a user before a new one is set.
+    /// Verifies the current password of a user before a new one is set.
     ///
     /// # Errors
-    /// The password is wrong, or there were too many wrong ones.
+    /// The password is wrong, or there were too many failed attempts.
     pub async fn confirm_password(&self, user: &str, password: &str, from: IpAddr) -> Result<()> {
         match self.check_password(user, password, from).await {
             Ok(_) => Ok(()),
@@ -203,7 +204,7 @@ impl<'a> Credentials<'a> {
     }
 }
 
-/// The hash of a password here. Users of the company have none.
+/// The hash of a local password. External users have none.
 pub(super) fn password_of(directory: &Directory, user: &str) -> Option<PasswordHash> {
     let user = directory.user(user)?;
     user.company.is_none().then(|| user.password.clone())

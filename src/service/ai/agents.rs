@@ -18,19 +18,20 @@ use domain::naming::Filter;
 use engine::clock;
 use engine::error::{AiRefusal, Error, Result};
 
-/// A card as a client releases it.
+/// An agent card as submitted by a client.
 #[derive(Clone, Debug)]
 pub struct AgentRelease {
     /// Namespace of the agent.
     pub namespace: NamespaceId,
     /// The card.
     pub card: Object,
-    /// `URL`: the addresses in the card count. `SERVICE`: those that are registered. Blank: as before.
+    /// `URL` uses the addresses in the card, and `SERVICE` uses the registered instances. Blank keeps the previous
+    /// value.
     pub registration_type: String,
     /// Whether the version becomes the latest one.
     pub as_latest: bool,
-    /// Whether the agent may be new, and a known version is not an error. This is what SDKs do; operators make and change
-    /// agents with different requests.
+    /// Whether the agent is created if missing, and an existing version is not an error. SDKs rely on this; operators
+    /// use separate requests to create and update agents.
     pub is_by_client: bool,
 }
 
@@ -56,10 +57,10 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Makes an agent, or releases a version as an SDK does.
+    /// Creates an agent, or releases a version as an SDK does.
     ///
     /// # Errors
-    /// The card is invalid; an operator makes an agent that is there; otherwise as for any release.
+    /// The card is invalid, or an operator creates an agent that already exists; otherwise as for any release.
     pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
         let card = &self.checked(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
@@ -77,10 +78,10 @@ impl Agents {
         .await
     }
 
-    /// Changes an agent as an operator does: adds a version, or makes a known one the latest.
+    /// Updates an agent as an operator does: adds a version, or marks an existing one as the latest.
     ///
     /// # Errors
-    /// There is no such agent; the version is there with another content; otherwise as [`Agents::release`].
+    /// The agent does not exist, or the version exists with different content; otherwise as [`Agents::release`].
     pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
         let card = &self.checked(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
@@ -100,7 +101,7 @@ impl Agents {
         .await
     }
 
-    /// The card in both forms.
+    /// Validates the card and returns it in both formats.
     fn checked(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
         self.store.allow_change(
             caller,
@@ -172,7 +173,7 @@ impl Agents {
     }
 
     /// Whether the config for this version belongs to another agent. Version `b-1` of `a` and version `1` of `a-b` have
-    /// the same data id.
+    /// the same Data ID.
     fn is_card_of_another(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
         let entry = self.store.configs.state.get(&key);
@@ -198,11 +199,11 @@ impl Agents {
         })
     }
 
-    /// The card of an agent with its addresses. Without a version it is the latest one. `registration_type` chooses where
-    /// the addresses come from; blank means as it was released.
+    /// Returns the card of an agent with its addresses. The version defaults to the latest. `registration_type` selects
+    /// the source of the addresses; blank uses the released value.
     ///
     /// # Errors
-    /// There is none, this node does not know all instances yet, or as [`Agents::service`].
+    /// The card does not exist, this node has not loaded all instances yet, or as [`Agents::service`].
     pub fn card(
         &self,
         namespace: &NamespaceId,
@@ -221,7 +222,7 @@ impl Agents {
             .ok_or_else(|| no_version(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
         let stored_type = text(&stored, "registrationType").unwrap_or("SERVICE").to_owned();
-        // Servers of Nacos store a card in one form only.
+        // Nacos servers store a card in only one format.
         let mut card = agent::complete(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
@@ -291,7 +292,7 @@ impl Agents {
         Ok(summary.0.get("versionDetails").cloned().unwrap_or_default())
     }
 
-    /// Deletes a version of an agent, or the whole agent. It is not an error if there is none.
+    /// Deletes one version of an agent, or the entire agent. Succeeds if it does not exist.
     ///
     /// # Errors
     /// As for any release.
@@ -334,8 +335,8 @@ impl Agents {
     /// The service whose instances are the addresses of a version. The agent need not exist.
     ///
     /// # Errors
-    /// A name cannot be used. Or colons in the version spell the service of another agent, and the caller has no permission
-    /// for that service.
+    /// A name is invalid, or colons in the version produce the service name of another agent and the caller has no
+    /// permission for that service.
     pub fn service(
         &self,
         namespace: &NamespaceId,

@@ -19,17 +19,18 @@ pub struct Found {
     kind: StoredKind,
     namespace_id: String,
     name: String,
-    /// Id of an MCP server.
+    /// ID of an MCP server.
     id: Option<String>,
     /// The version that clients get.
     version: Option<String>,
     description: String,
-    /// Whether it is switched off.
+    /// Whether the entry is disabled.
     is_off: bool,
 }
 
 impl AiRegistry {
-    /// The entries of these kinds whose names match and that the client may see, by name. Blocks.
+    /// Returns the entries of these kinds whose names match and that the client may see, sorted by name. Blocks the
+    /// thread.
     pub fn find(
         &self,
         namespaces: &[NamespaceId],

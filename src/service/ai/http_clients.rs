@@ -1,8 +1,9 @@
-//! Addresses of MCP servers that programs register over HTTP.
+//! MCP server endpoints that clients register over HTTP.
 //!
-//! Each is an instance that beats keep alive. A program sends one heartbeat for all of its addresses, to any node, and
-//! names only itself. So each instance has the program's id in its metadata, and a node that gets a heartbeat finds the
-//! instances by it. It reads them from its registry, which has those of all nodes, at most every two seconds.
+//! Each endpoint is an instance that is kept alive by heartbeats. A client sends one heartbeat for all of its
+//! endpoints, to any node, with only its own ID. Each instance therefore has the client ID in its metadata, by which
+//! the receiving node finds it. The node scans its registry, which contains the instances of all nodes, at most every
+//! two seconds.
 
 use super::mcp::McpServers;
 use super::programs::{CLIENT, Place, SERVER};
@@ -16,17 +17,17 @@ use domain::model::address;
 use domain::naming::{Kind, preserved};
 use engine::error::{AiRefusal, Error, Result};
 
-/// Interval at which programs are asked to send heartbeats, ms.
+/// Interval at which clients are asked to send heartbeats, in milliseconds.
 pub const HEARTBEAT_MS: u64 = 5_000;
-/// Time without a heartbeat after which readers do not get the addresses any more, ms.
+/// Time without a heartbeat after which the endpoints are no longer returned, in milliseconds.
 pub const UNHEALTHY_MS: u64 = 15_000;
-/// Time without a heartbeat after which the addresses are removed, ms.
+/// Time without a heartbeat after which the endpoints are removed, in milliseconds.
 pub const EXPIRE_MS: u64 = 30_000;
 
-/// Maximum length of the id of a program.
+/// Maximum length of a client ID.
 const ID_MAX: usize = 256;
 
-/// An address at which a program serves an MCP server.
+/// An endpoint at which a client serves an MCP server.
 #[derive(Clone, Debug)]
 pub struct Registration {
     /// Namespace of the server.
@@ -37,14 +38,14 @@ pub struct Registration {
     pub address: String,
     /// Port.
     pub port: u16,
-    /// The id that the program has given itself.
+    /// The ID that the client has chosen for itself.
     pub program: String,
 }
 
-/// Checks the id that a program has chosen for itself.
+/// Validates a client-chosen ID.
 ///
 /// # Errors
-/// It is missing or cannot be used.
+/// The ID is missing or invalid.
 pub fn check_client(id: Option<&str>) -> Result<&str> {
     let is_right = |id: &&str| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b':' | b'-');
@@ -59,7 +60,7 @@ pub fn check_client(id: Option<&str>) -> Result<&str> {
 }
 
 impl McpServers {
-    /// Registers an address of an MCP server for a program that sends heartbeats.
+    /// Registers an MCP server endpoint for a client that sends heartbeats.
     ///
     /// # Errors
     /// There is no such server, the address is invalid, or the client may not write the service; otherwise as
@@ -101,7 +102,7 @@ impl McpServers {
         Ok(())
     }
 
-    /// Deregisters an address of a program, whatever version it serves. It is not an error if there is none.
+    /// Deregisters an endpoint of a client, regardless of the version that it serves. Succeeds if it does not exist.
     ///
     /// # Errors
     /// The client may not write the service; otherwise as
@@ -131,11 +132,11 @@ impl McpServers {
         Ok(())
     }
 
-    /// Keeps the addresses of a program alive, in the services that the client may write. The id of a program is no
-    /// secret: readers see it in the metadata.
+    /// Keeps the endpoints of a client alive, in the services that the caller may write. The client ID is not a secret:
+    /// it is visible in the metadata.
     ///
     /// # Errors
-    /// The program has none, or one has expired: then it registers all of them again.
+    /// The client has no endpoints, or one has expired. The client then registers all of them again.
     pub async fn heartbeat(&self, client: &str, caller: &Caller) -> Result<()> {
         let mut places = self.programs.places(&self.store.registry, client);
         places.retain(|place| {
@@ -152,7 +153,7 @@ impl McpServers {
         if is_whole {
             return Ok(());
         }
-        // A client without permissions must not make this node forget the addresses of another.
+        // A caller without permissions must not be able to evict another client's cached endpoints.
         if has_places {
             self.programs.forget(client);
         }

@@ -1,4 +1,4 @@
-//! MCP servers by name, kept from the configs in which they are stored.
+//! Index of MCP servers by name, derived from the configs in which they are stored.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
@@ -11,14 +11,15 @@ use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
 
-/// Maximum size of a summary that is read, in bytes: some 10,000 versions. Anybody who may write configs can write a larger
-/// one, which would delay the changes after it.
+/// Maximum size of a summary that is parsed, in bytes (about 10,000 versions). Any user who may write configs can store
+/// a larger one, which would delay subsequent changes.
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum number of deleted versions whose services wait to be deleted. Those of further ones stay.
+/// Maximum number of deleted versions whose services await deletion. The services of additional versions are left in
+/// place.
 const DELETED_MAX: usize = 10_000;
 
-/// A server that is stored.
+/// A stored MCP server.
 pub(super) struct Known {
     pub(super) entry: Arc<Entry>,
     pub(super) summary: Summary,
@@ -43,12 +44,12 @@ pub struct McpIndex {
 
 #[derive(Debug, Default)]
 struct Names {
-    /// Namespace, name of the server, data id of its summary. If two servers have one name, the first one counts.
+    /// Namespace, server name, and Data ID of its summary. If two servers have the same name, the first one wins.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
     /// Number of changes of summaries and versions.
     changes: u64,
-    /// Namespace, name and version of what was deleted lately.
+    /// Namespace, name and version of recently deleted versions.
     deleted: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
 }
 
@@ -63,9 +64,9 @@ impl McpIndex {
         index
     }
 
-    /// Follows changes of the state.
+    /// Updates the index from state change events.
     pub fn on_change(&self, events: &[Event]) {
-        // First the versions: the summary that has their name may be deleted with them.
+        // Process versions first: the summary that contains their name may be deleted in the same batch.
         for event in events {
             if let Event::ConfigChanged { key, .. } = event
                 && key.group() == mcp::SERVERS
@@ -87,7 +88,7 @@ impl McpIndex {
             changes: self.changes() + 1,
             ..Names::default()
         };
-        // Namespaces that nobody has created can have configs too, and the state does not list them.
+        // Namespaces that were never created can have configs too, and the state does not list them.
         for namespace in self.state.config_namespaces() {
             let query = Query {
                 group: Pattern::Exact(mcp::VERSIONS.into()),
@@ -118,12 +119,13 @@ impl McpIndex {
         }
     }
 
-    /// A number that grows with each change of a server.
+    /// A counter that increases with each change of a server.
     pub(super) fn changes(&self) -> u64 {
         self.read().changes
     }
 
-    /// What `left` finds for each deleted version. A version for which it finds nothing is forgotten.
+    /// Calls `left` for each deleted version and collects the results. Versions for which it returns `None` are no
+    /// longer tracked.
     pub(super) fn deleted<T>(&self, left: impl Fn(&NamespaceId, &str, &str) -> Option<T>) -> Vec<T> {
         let mut deleted = std::mem::take(&mut self.write().deleted);
         let mut found = Vec::new();
@@ -155,7 +157,7 @@ impl McpIndex {
         self.summary(namespace, &data_id)
     }
 
-    /// The summary of the server with this id.
+    /// The summary of the server with this ID.
     pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<Known> {
         self.summary(namespace, &mcp::summary_id(id))
     }
@@ -168,7 +170,7 @@ impl McpIndex {
         Some(Known { entry, summary })
     }
 
-    /// Name and data id of each server of a namespace whose name matches, by name.
+    /// Name and Data ID of each server in a namespace whose name matches, sorted by name.
     pub(super) fn matching(&self, namespace: &NamespaceId, pattern: &Pattern) -> Vec<(Box<str>, Box<str>)> {
         let names = self.read();
         let from = Bound::Included((namespace.clone(), Box::default(), Box::default()));
@@ -204,7 +206,7 @@ impl Names {
     }
 }
 
-/// Name of the server whose summary this is; `None` if it is none.
+/// The server name in a summary; `None` if the config is not a summary.
 fn name_of(entry: &Entry) -> Option<Box<str>> {
     if entry.content.len() > SUMMARY_BYTES_MAX || mcp::id_of(entry.key.data_id()).is_none() {
         return None;

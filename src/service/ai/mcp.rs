@@ -1,4 +1,4 @@
-//! Reading MCP servers.
+//! Read access to MCP servers.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
 use engine::error::{AiRefusal, Error, Result};
 
-/// A version of a server before it is rendered. Its tools and resources may have megabytes.
+/// A server version before it is rendered. Its tools and resources may be megabytes in size.
 #[derive(Debug)]
 pub struct ServerJson {
     server: Object,
@@ -27,7 +27,7 @@ pub struct ServerJson {
 }
 
 impl ServerJson {
-    /// Size of the parts beyond which rendering takes too long for a thread of the runtime, in bytes.
+    /// Size of the parts above which rendering takes too long for a runtime worker thread, in bytes.
     const LARGE_BYTES: usize = 256 << 10;
 
     fn new(server: Object) -> ServerJson {
@@ -35,13 +35,14 @@ impl ServerJson {
         ServerJson { server, parts }
     }
 
-    /// The size of its parts, if it is large. It must then be rendered as an expensive read, where blocking is allowed.
+    /// The size of the parts, if they are large. The server must then be rendered as an expensive read, where blocking
+    /// is allowed.
     pub fn large_bytes(&self) -> Option<usize> {
         let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
         (bytes > Self::LARGE_BYTES).then_some(bytes)
     }
 
-    /// The JSON text.
+    /// Renders the server as JSON.
     ///
     /// # Errors
     /// A part is not JSON.
@@ -64,18 +65,18 @@ pub struct McpServers {
     pub(super) store: Store,
     /// The servers by name.
     pub(super) index: Arc<McpIndex>,
-    /// Programs that register addresses over HTTP.
+    /// Clients that register endpoints over HTTP.
     pub(super) programs: Programs,
 }
 
-/// Who reads a server.
+/// The kind of client that reads a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audience {
-    /// Operators also get drafts, and versions that are offline.
+    /// Operators, who also see drafts and offline versions.
     Operators,
-    /// Clients of Nacos get published versions.
+    /// Nacos clients, which see published versions.
     Clients,
-    /// Clients of the MCP Registry get only servers that are switched on, and public ones without a permission.
+    /// MCP Registry clients, which see only enabled servers, and need no permission for public ones.
     Registry,
 }
 
@@ -102,7 +103,7 @@ impl McpServers {
         known.ok_or_else(|| no_server(namespace, name))
     }
 
-    /// Whether [`Audience::Registry`] gets the server with this summary.
+    /// Whether the server with this summary is visible to [`Audience::Registry`].
     pub fn is_in_registry(&self, namespace: &NamespaceId, summary: &Object, caller: &Caller) -> bool {
         let (name, is_public) = (text(summary, "name"), text(summary, "scope") == Some("PUBLIC"));
         summary.get(mcp::ENABLED) != Some(&Value::Bool(false))
@@ -111,10 +112,10 @@ impl McpServers {
                 .shows(caller, namespace, name.unwrap_or_default(), is_public)
     }
 
-    /// What the versions of a server have in common.
+    /// The fields shared by all versions of a server.
     ///
     /// # Errors
-    /// The caller may not read it, or there is none.
+    /// The caller may not read the server, or it does not exist.
     pub fn summary(
         &self,
         namespace: &NamespaceId,
@@ -125,17 +126,17 @@ impl McpServers {
         Ok(self.shown(namespace, name, audience, caller)?.summary)
     }
 
-    /// The name of the server with this id.
+    /// The name of the server with this ID.
     pub fn name(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
         Some(self.index.with_id(namespace, id)?.summary.name().to_owned())
     }
 
-    /// The JSON of a server with its tools and addresses. Without a version it is the latest one, or else for operators
-    /// the draft. Addresses in a service that the caller may not read are left out.
+    /// The JSON of a server with its tools and addresses. The version defaults to the latest or, for operators, falls
+    /// back to the draft. Addresses in a service that the caller may not read are omitted.
     ///
     /// # Errors
-    /// As [`McpServers::summary`]; one of its configs was edited and is not readable any more; or this node does not know
-    /// all instances yet.
+    /// As [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this node has not
+    /// loaded all instances yet.
     pub fn server(
         &self,
         namespace: &NamespaceId,
@@ -199,7 +200,8 @@ impl McpServers {
         Ok(json)
     }
 
-    /// The specification of a version. If it was copied here as it was, its references move now.
+    /// The specification of a version. If it was copied verbatim into this namespace, its references are rewritten to
+    /// point here.
     pub(super) fn stored(
         &self,
         namespace: &NamespaceId,
@@ -215,7 +217,8 @@ impl McpServers {
             .get(&key)
             .ok_or_else(|| no_version(name, version))?;
         let mut server: Object = serde_json::from_slice(&stored.content).map_err(|_| unreadable(&key))?;
-        // Before 0.4 a direct address was only in the service of the original. The copy would lose it.
+        // A server stored before 0.4 has its direct address only in the service of the original, so moving the copy's
+        // references would lose it.
         let service = mcp::service_of(&server).and_then(|service| key_of(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);
         if mcp::direct_address(&server).is_some() || !elsewhere.is_some_and(|service| self.is_made(&service))
@@ -225,7 +228,7 @@ impl McpServers {
         Ok(server)
     }
 
-    /// Whether the registry has made this service for a direct address.
+    /// Whether the registry created this service for a direct address.
     pub(super) fn is_made(&self, service: &ServiceKey) -> bool {
         self.metadata(service, mcp::SERVICE_MARK)
             .is_some_and(|mark| mark == "true")
@@ -251,7 +254,7 @@ impl McpServers {
         name: &str,
         caller: &Caller,
     ) -> Result<Vec<mcp::Address>> {
-        // A name that no service can have refers to nothing. Edited configs and those of rnacos 0.3 can have one.
+        // An invalid service name refers to nothing. Edited configs and those written by rnacos 0.3 can contain one.
         let Ok(service) = key_of(service) else {
             return Ok(Vec::new());
         };
@@ -269,7 +272,7 @@ impl McpServers {
             .collect())
     }
 
-    /// A page of the servers of a namespace that the client may see, by name.
+    /// A page of the servers in a namespace that the client may see, sorted by name.
     pub fn list(
         &self,
         namespace: &NamespaceId,
@@ -285,10 +288,11 @@ impl McpServers {
         Page::new(page, total, items.map(|known| known.summary.listed()).collect())
     }
 
-    /// The service where a program that serves a version registers itself.
+    /// The service in which providers of this version register.
     ///
     /// # Errors
-    /// The caller may not write the server or the service; there is no such version, or clients start the server.
+    /// The caller may not write the server or the service, the version does not exist, or the server is started locally
+    /// by its clients.
     pub fn service_to_join(
         &self,
         namespace: &NamespaceId,
@@ -309,7 +313,7 @@ impl McpServers {
         Ok(service)
     }
 
-    /// The services where programs that serve any version register themselves.
+    /// The services in which providers of any version register.
     ///
     /// # Errors
     /// There is no such server.

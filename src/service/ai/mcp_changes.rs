@@ -1,4 +1,4 @@
-//! Changes of MCP servers. Each is one release of their configs.
+//! Changes to MCP servers. Each change is one release of their configs.
 
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -20,14 +20,14 @@ use engine::error::{AiRefusal, Error, Result};
 /// Maximum length of the name of a server, in characters.
 const NAME_MAX: usize = 255;
 
-/// A version of a server, as a client releases it.
+/// A server version as submitted by a client.
 #[derive(Clone, Debug)]
 pub struct McpRelease {
     /// Namespace of the server.
     pub namespace: NamespaceId,
     /// `serverSpecification`
     pub server: Object,
-    /// `toolSpecification`. Its text is stored as it is: programs compare what they get with what they released.
+    /// `toolSpecification`. Stored verbatim, because clients compare what they read with what they released.
     pub tools: Option<Box<RawValue>>,
     /// `resourceSpecification`
     pub resources: Option<Box<RawValue>>,
@@ -40,16 +40,16 @@ pub struct McpRelease {
 pub enum ReleaseAs {
     /// Adds a version or a server. This is what SDKs do.
     Version,
-    /// Makes a server whose name is new.
+    /// Creates a server with a new name.
     Server,
     /// Changes a server, and adds or replaces a version of it.
     Change {
         /// Whether the version becomes the latest one.
         as_latest: bool,
     },
-    /// Adds a version that clients do not get yet, or changes it. Without a number it is the next version.
+    /// Adds or updates a draft, which clients do not see yet. The version number defaults to the next one.
     Draft {
-        /// Whether the version must be the draft that is there.
+        /// Whether the version must be the existing draft.
         is_there: bool,
     },
 }
@@ -58,8 +58,8 @@ impl McpServers {
     /// Releases a version of a server. Returns its specification as it is stored.
     ///
     /// # Errors
-    /// The specification is invalid, or does not fit what is stored; the caller has no permission for a service that it
-    /// refers to; otherwise as for any release.
+    /// The specification is invalid or conflicts with the stored one, or the caller has no permission for a referenced
+    /// service; otherwise as for any release.
     pub async fn release(
         &self,
         new: &McpRelease,
@@ -94,7 +94,7 @@ impl McpServers {
         let (namespace, now_ms, given_id) = (&new.namespace, clock::wall_ms(), text(&new.server, "id"));
         let mut known = self.index.find(namespace, name);
         if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server gets another name. Those who approve a proposal would need only the permission for the new one.
+            // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
             known = self.index.with_id(namespace, id);
             if known.is_some() && caller.routing.proposal.is_some() {
                 return Err(Error::Invalid(
@@ -141,7 +141,7 @@ impl McpServers {
             ReleaseAs::Server => summary.release(&id, &server, true, now_ms),
             ReleaseAs::Change { as_latest } => {
                 summary.release(&id, &server, as_latest, now_ms);
-                // Only an operator switches a server on again.
+                // Only an operator can re-enable a server.
                 if as_latest && given.get(mcp::ENABLED) == Some(&Value::Bool(true)) {
                     summary.0.insert(mcp::ENABLED.to_owned(), true.into());
                 }
@@ -154,7 +154,7 @@ impl McpServers {
         Ok((server, release))
     }
 
-    /// Begins a release with the configs of a version, whose specification is complete.
+    /// Starts a release with the configs of a version whose specification is complete.
     fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
@@ -166,7 +166,7 @@ impl McpServers {
         for ((group, data_id), content) in mcp::configs_of(id, version).into_iter().zip(contents) {
             let (key, expected) = (ConfigKey::new(namespace, group, &data_id), Expected::Anything);
             let Some(content) = content else {
-                // A version that is released again may have had one before.
+                // A version that is released again may have had this config before.
                 self.store.remove(&mut release, key, expected, caller);
                 continue;
             };
@@ -196,19 +196,19 @@ impl McpServers {
                      {why}"
                 ))
             })?;
-            // A program that only registers itself may lack the permission to read.
+            // A client that only registers itself may not have read permission.
             allow(&service, Action::Read)
                 .or_else(|denied| allow(&service, Action::Write).map_err(|_| denied))?;
         }
         self.direct(namespace, server).map(drop)
     }
 
-    /// The id for a server whose name is new.
+    /// Returns the ID for a new server.
     fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
         let is_used = |id: &str| self.index.with_id(namespace, id).is_some();
         let made = mcp::new_id(namespace.as_str(), name);
         match given {
-            // A server that had this name before and got another one keeps its id.
+            // A renamed server that previously had this name keeps its ID.
             None if is_used(&made) => Ok(mcp::uuid(rand::random())),
             None => Ok(made),
             Some(id) if !mcp::is_uuid(id) => {
@@ -221,7 +221,8 @@ impl McpServers {
         }
     }
 
-    /// Deletes versions of a server, which `chosen` takes from its summary. The server goes with its last version.
+    /// Deletes the server versions that `chosen` selects from the summary. Deleting the last version deletes the
+    /// server.
     ///
     /// # Errors
     /// There is no such server or version; otherwise as for any release.
@@ -263,10 +264,10 @@ impl McpServers {
         Ok(released)
     }
 
-    /// Changes what all versions of a server have in common. `change` also gets the id of the server.
+    /// Changes the fields shared by all versions of a server. `change` also receives the server ID.
     ///
     /// # Errors
-    /// There is no such server, or `change` refuses; otherwise as for any release.
+    /// The server does not exist, or `change` fails; otherwise as for any release.
     pub async fn change<T>(
         &self,
         namespace: &NamespaceId,
@@ -289,7 +290,7 @@ impl McpServers {
         .await
     }
 
-    /// Changes the state of a version. Without one it is the draft. Returns the version and the new summary.
+    /// Changes the state of a version, by default the draft. Returns the version and the new summary.
     ///
     /// # Errors
     /// There is no such version, or its state does not allow this; otherwise as [`McpServers::change`].
@@ -347,7 +348,7 @@ fn summary_document(key: ConfigKey, summary: &Summary, expected: Expected) -> Do
     }
 }
 
-/// Checks whether a release may do what it asks for. There is one draft at a time.
+/// Checks that the release is allowed for the existing server. There is at most one draft at a time.
 fn check_known(
     known: Option<&Summary>,
     how: ReleaseAs,

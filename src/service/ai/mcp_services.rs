@@ -1,7 +1,8 @@
-//! The services that the registry makes for versions of MCP servers with a direct address.
+//! The services that the registry creates for MCP server versions with a direct address.
 //!
-//! They follow from the configs, and are changed only after a commit. The request that commits does it at once. The leader
-//! does it for all other commits, such as that of a proposal, and for a request that has failed halfway.
+//! These services are derived from the configs, and change only after a commit. The committing request updates them
+//! immediately. The leader reconciles them after all other commits, such as that of a proposal, and after a request
+//! that failed partway.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,21 +20,21 @@ use engine::error::{Error, NamingRefusal, Result};
 
 /// Interval at which the leader looks for changed versions.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Metadata of a service: the address that it was given last. While its version has that one, operators may change the
-/// instances.
+/// Service metadata key for the address that was last assigned. While the version still has that address, operators may
+/// change the instances.
 const GIVEN: &str = "__rnacos.ai.mcp.address__";
 
 /// A service with the instance that it must have.
 pub(super) struct Direct(ServiceKey, Endpoint, Instance);
 
 impl McpServers {
-    /// Keeps the services in step with the configs while this node leads. Ends with its own task.
+    /// Reconciles the services with the configs while this node is the leader. Runs until its task is cancelled.
     pub async fn keep_services(self: Arc<Self>) {
         let failures = FailureLog::new("updating the services of MCP servers");
         let mut seen = None;
         loop {
             let changes = self.index.changes();
-            // The request that has committed comes first.
+            // Give the committing request time to update the services first.
             tokio::time::sleep(CHECK_EVERY).await;
             let deleted = self
                 .index
@@ -61,7 +62,7 @@ impl McpServers {
         }
     }
 
-    /// Gives a version that was just committed its direct address.
+    /// Registers the direct address of a version that was just committed.
     pub(super) async fn serve_now(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) {
         if let Ok(Some(direct)) = self.direct(namespace, server)
             && let Err(error) = self.serve_directly(direct, caller).await
@@ -90,7 +91,7 @@ impl McpServers {
     /// The direct address of a version, if it has one.
     ///
     /// # Errors
-    /// The registry would refuse it.
+    /// The registry would reject the address.
     pub(super) fn direct(&self, namespace: &NamespaceId, server: &Object) -> Result<Option<Direct>> {
         let Some((ip, port)) = mcp::direct_address(server) else {
             return Ok(None);
@@ -111,12 +112,12 @@ impl McpServers {
         Ok(Some(Direct(service, endpoint, instance)))
     }
 
-    /// The direct addresses that their services have not got yet. Reads all versions.
+    /// The direct addresses that are not yet registered in their services. Reads all versions.
     fn missing(&self) -> Vec<Direct> {
         let mut found = Vec::new();
         let followed = self.store.configs.state.follows();
         for (namespace, name) in self.index.names() {
-            // The follower copies the instances of a read-only copy.
+            // The instances of a read-only copy are written by the sync.
             let is_copy = followed.as_ref().is_some_and(|task| task.owns(&namespace));
             let Some(known) = self.index.find(&namespace, &name).filter(|_| !is_copy) else {
                 continue;
@@ -140,7 +141,7 @@ impl McpServers {
         found
     }
 
-    /// Makes a service with one persistent instance. Nothing connects to the address, so it is never checked.
+    /// Creates a service with one persistent instance. Nothing connects to the address, so it is never health-checked.
     async fn serve_directly(
         &self,
         Direct(service, endpoint, instance): Direct,
@@ -173,7 +174,7 @@ impl McpServers {
             .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
             .await?;
         let (given, before) = (endpoint.to_string(), self.addresses_in(&service)?);
-        // An instance that is there keeps what an operator has set for it.
+        // An existing instance keeps its operator settings.
         if !before.contains(&endpoint) {
             registry
                 .register_persistent(service.clone(), endpoint.clone(), instance, true, caller)
@@ -189,7 +190,7 @@ impl McpServers {
         registry.update_service(service, set, caller).await
     }
 
-    /// The service of a deleted version, if the registry has made it and no other version has taken it over.
+    /// The service of a deleted version, if the registry created it and no other version uses it.
     fn unused(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
         let service = own_service(namespace, name, version).ok()?;
         let is_listed = self
@@ -229,10 +230,11 @@ impl McpServers {
     }
 }
 
-/// The service that the registry makes for a version.
+/// The service that the registry creates for a version.
 fn own_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
     let service = key_of(&mcp::made_service(namespace, name, version))?;
-    // Colons in a version, or blanks in a name while names are not checked, can spell the service of another one.
+    // Colons in a version, or spaces in a name while name validation is off, can produce the service name of another
+    // server.
     if mcp::owner_of(&service).as_deref() != Some(name) {
         return Err(Error::Invalid(format!(
             "version {version} of MCP server {name} cannot have a direct endpoint: service {service} belongs to \

@@ -1,8 +1,8 @@
 //! The AI registry: MCP servers, agents, prompts and skills.
 //!
-//! MCP servers and agents are stored as configs, whose names and contents gateways know ([`domain::ai`]). A release
-//! changes all configs of a server or agent with one entry of the log. Whoever edits such a config by hand changes the
-//! registry: what is found by name is an index kept from the configs ([`index`]).
+//! MCP servers and agents are stored as configs, whose names and contents gateways depend on ([`domain::ai`]). A
+//! release changes all configs of a server or agent in one log entry. Editing such a config manually changes the
+//! registry, because lookups by name use an index derived from the configs ([`index`]).
 //!
 //! Their addresses are instances of services. Every permission is checked here, before anything is looked up.
 //!
@@ -45,7 +45,7 @@ pub struct AiRegistry {
     pub mcp: Arc<McpServers>,
     /// Prompts and skills.
     pub resources: Arc<Resources>,
-    /// What they have in common.
+    /// Storage and permission checks shared by all parts.
     pub store: Store,
     readiness: Arc<Readiness>,
 }
@@ -71,7 +71,7 @@ impl AiRegistry {
         }
     }
 
-    /// Waits until this node has all that the AI registry shows.
+    /// Waits until this node has loaded all data that the AI registry serves.
     ///
     /// # Errors
     /// The node has not caught up in time.
@@ -89,7 +89,7 @@ pub fn object(name: &'static str, json: &str) -> Result<Object> {
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
 }
 
-/// Reads a JSON object whose text is stored as it is. `null` stands for none.
+/// Parses a JSON object that is stored verbatim. `null` yields `None`.
 ///
 /// # Errors
 /// The text is not a JSON object.

@@ -1,4 +1,4 @@
-//! The addresses of the programs that send heartbeats over HTTP, by the id of the program.
+//! Cache of the endpoints of clients that send heartbeats over HTTP, by client ID.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -10,18 +10,18 @@ use crate::service::naming::ServiceRegistry;
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
-/// Metadata of an instance: the program that keeps it alive, and the server.
+/// Instance metadata keys: the client that keeps the instance alive, and the server.
 pub(super) const CLIENT: &str = "__nacos.ai.client__";
 pub(super) const SERVER: &str = "__nacos.ai.mcp.name__";
 
-/// Interval at which the instances are read again.
+/// Interval at which the instances are rescanned.
 const READ_MS: u64 = 2_000;
-/// The same if a program is not known: it may have registered through another node just now.
+/// Rescan interval for an unknown client, which may have just registered through another node.
 const READ_FOR_UNKNOWN_MS: u64 = 200;
-/// Reading may take this part of the time.
+/// The time between scans is at least this multiple of the duration of the last scan.
 const SHARE: u32 = 50;
 
-/// An address of a program.
+/// An endpoint of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) server: Box<str>,
@@ -29,13 +29,13 @@ pub(super) struct Place {
     pub(super) endpoint: Endpoint,
 }
 
-/// The addresses of each program, as they were when they were read last.
+/// The endpoints of each client, as of the last scan.
 #[derive(Debug, Default)]
 pub(super) struct Programs(Mutex<Seen>);
 
 #[derive(Debug, Default)]
 struct Seen {
-    /// When the instances were read, and how long it took.
+    /// Time and duration of the last scan.
     read: Option<(Instant, Duration)>,
     places: HashMap<Box<str>, Vec<Place>>,
 }
@@ -59,7 +59,8 @@ impl Programs {
         seen.places.get(client).cloned().unwrap_or_default()
     }
 
-    /// Notes an address that was just registered here: its first heartbeat may come before the instances are read again.
+    /// Adds an endpoint that was just registered on this node, because its first heartbeat may arrive before the next
+    /// scan.
     pub(super) fn add(&self, client: &str, place: Place) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let places = seen.places.entry(client.into()).or_default();
@@ -75,7 +76,7 @@ impl Programs {
         }
     }
 
-    /// Forgets a program whose addresses are not as they were read.
+    /// Evicts a client whose cached endpoints are stale.
     pub(super) fn forget(&self, client: &str) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         seen.places.remove(client);

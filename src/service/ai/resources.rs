@@ -1,4 +1,4 @@
-//! Prompts and skills: their versions in memory, and changes of them. Contents stay in the tables.
+//! Prompts and skills: the in-memory version index, and write operations. Contents stay in the tables.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -18,7 +18,7 @@ use domain::model::NamespaceId;
 use domain::state::{Event, LEVEL_3, ReadError, Reader};
 use engine::error::{Error, Result};
 
-/// Maximum number of prompts and skills together. Each takes some KiB of memory.
+/// Maximum total number of prompts and skills. Each uses a few KiB of memory.
 const RESOURCES_MAX: usize = 100_000;
 
 /// The prompts and skills of the cluster as applied on this node, without their contents.
@@ -43,7 +43,7 @@ impl AppliedResources {
         Ok(resources)
     }
 
-    /// Follows changes of the state. Called on the applier's thread.
+    /// Updates the index from state change events. Called on the applier's thread.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -104,8 +104,8 @@ impl AppliedResources {
         skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
-    /// Gives a skill the description of the version that clients get after a change. Must be called where blocking is
-    /// allowed.
+    /// Sets the description of a skill to that of the version that clients receive after the change. Must be called
+    /// where blocking is allowed.
     pub(super) fn described(&self, key: &Key, before: &Resource, mut after: Resource) -> Resource {
         let [old, new] = [before, &after].map(|it| it.described().map(|stored| stored.version.clone()));
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
@@ -124,7 +124,7 @@ impl AppliedResources {
     }
 }
 
-/// The error for a refused change.
+/// The error for a rejected change.
 pub(super) fn refusal(refusal: ResourceRefusal) -> Error {
     match refusal {
         refusal if refusal.is_missing() => Error::NotFound(refusal.to_string()),
@@ -153,13 +153,14 @@ pub fn check_text(name: &str, text: &str) -> Result<()> {
     Ok(())
 }
 
-/// Runs work that takes long on a thread that may block.
+/// Runs long work on the blocking thread pool.
 pub(super) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| Error::Internal(error.to_string()))
 }
 
-/// Number of uploads that are unpacked at the same time. Each takes up to 150 MiB. Others are refused, and can be repeated.
+/// Maximum number of uploads that are unpacked concurrently. Each uses up to 150 MiB. Additional uploads are rejected,
+/// and can be retried.
 const UPLOADS_MAX: usize = 2;
 
 /// The prompts and skills of the AI registry.
@@ -167,7 +168,7 @@ const UPLOADS_MAX: usize = 2;
 pub struct Resources {
     pub(super) store: Store,
     pub(super) applied: Arc<AppliedResources>,
-    /// Uploads that may be unpacked now.
+    /// Permits for unpacking uploads.
     pub(super) uploads: Semaphore,
     /// SHA-256 of skills by their MD5.
     pub(super) digests: Mutex<HashMap<[u8; 16], String>>,
@@ -186,7 +187,7 @@ impl Resources {
     /// A prompt or a skill.
     ///
     /// # Errors
-    /// The caller may not read it, or there is none.
+    /// The caller may not read the resource, or it does not exist.
     pub fn get(&self, key: &Key, caller: &Caller) -> Result<Arc<Resource>> {
         self.store.allow_read(caller, &key.namespace, &key.name)?;
         self.found(key)
@@ -196,7 +197,8 @@ impl Resources {
         self.applied.find(key).ok_or_else(|| missing(key))
     }
 
-    /// The version for a client, which names one, or a label, or none. A public skill needs no permission.
+    /// Resolves the version that a client requests by number, by label, or by default. A public skill needs no
+    /// permission.
     ///
     /// # Errors
     /// As [`Resources::get`].
@@ -229,15 +231,15 @@ impl Resources {
     /// The content of a version. Reads the tables, so it must be called where blocking is allowed.
     ///
     /// # Errors
-    /// There is none, or the tables cannot be read.
+    /// The version does not exist, or the tables cannot be read.
     pub fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         self.applied.content(key, version)
     }
 
-    /// Changes a prompt or a skill that is there.
+    /// Changes an existing prompt or skill.
     ///
     /// # Errors
-    /// There is none, or `change` refuses; otherwise as for any write.
+    /// The resource does not exist, or `change` fails; otherwise as for any write.
     pub async fn change<T>(
         &self,
         key: &Key,
@@ -260,7 +262,7 @@ impl Resources {
         .await
     }
 
-    /// Deletes a prompt or a skill with all of its versions. It is not an error if there is none.
+    /// Deletes a prompt or a skill with all of its versions. Succeeds if it does not exist.
     ///
     /// # Errors
     /// As for any release.
@@ -273,7 +275,7 @@ impl Resources {
         .await
     }
 
-    /// Releases a resource on the condition that it still is as `before`, whose revision is 0 if there was none.
+    /// Releases a resource if it still equals `before`, whose revision is 0 for a new resource.
     pub(super) async fn put(
         &self,
         key: &Key,

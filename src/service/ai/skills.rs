@@ -1,4 +1,4 @@
-//! Prompts and skills: what clients send, and how it becomes a version.
+//! Creates versions of prompts and skills from client input.
 
 use std::sync::{Arc, PoisonError};
 
@@ -19,7 +19,7 @@ use domain::model::{Md5, NamespaceId};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Number of digests of skills that are remembered.
+/// Maximum number of cached skill digests.
 const DIGESTS_MAX: usize = 10_000;
 
 /// The content of a new version.
@@ -31,31 +31,32 @@ pub enum Body {
     Skill(Arc<Skill>),
 }
 
-/// What a client says of a new version.
+/// Client-supplied options for a new version.
 #[derive(Clone, Debug, Default)]
 pub struct NewVersion {
     /// Number of the version; `None` for the next one.
     pub version: Option<String>,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: String,
-    /// What the resource is for; `None` keeps the text.
+    /// Description of the resource; `None` keeps the current one.
     pub description: Option<String>,
-    /// Words to search by; `None` keeps them.
+    /// Search tags; `None` keeps the current ones.
     pub tags: Option<Vec<Box<str>>>,
-    /// Whether strangers may read the resource; `None` keeps that.
+    /// Whether the resource can be read without permission; `None` keeps the current scope.
     pub is_public: Option<bool>,
-    /// Whether it replaces a draft that is there.
+    /// Whether to replace an existing draft.
     pub overwrites: bool,
     /// The version that must be the latest online one; empty if there must be none.
     pub latest: Option<String>,
-    /// Whether it is online at once. The content of the newest version then adds none, unless it gets a number.
+    /// Whether the version goes online immediately. If so, content identical to the newest version adds no version,
+    /// unless a number is given.
     pub publishes: bool,
 }
 
 /// The key of a prompt or skill.
 ///
 /// # Errors
-/// The name cannot be used.
+/// The name is invalid.
 pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
     if kind == Kind::Skill {
         skill::check_name(name).map_err(bad_skill)?;
@@ -101,7 +102,7 @@ impl Body {
         })
     }
 
-    /// Gives a skill the description of this version, unless clients get another version.
+    /// Sets the description of a skill to that of this version, unless clients receive another version.
     fn describe(&self, resource: &mut Resource, version: &str) {
         if let Body::Skill(skill) = self
             && resource
@@ -113,7 +114,7 @@ impl Body {
     }
 }
 
-/// The version that the files of a skill name, or else the request. An invalid one in the files counts as none.
+/// The version specified in the skill's files, or else in the request. An invalid version in the files is ignored.
 fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
     let requested = requested.map(|text| {
         let version = Version::parse_short(text);
@@ -161,7 +162,8 @@ impl Resources {
                 }
             };
             let content = body.content(&new.message, caller).await?;
-            // Also if the newest one is offline: the same content must not come back under another number.
+            // This also applies if the newest version is offline: the same content must not reappear under another
+            // number.
             if let Some(newest) = before.newest().filter(|_| new.publishes && !has_number)
                 && (content.md5 == newest.md5 || self.is_like(key, &newest.version, body).await?)
             {
@@ -195,7 +197,7 @@ impl Resources {
         .await
     }
 
-    /// Whether a stored skill has the files of `body`, although it was packed in another way.
+    /// Whether a stored skill has the same files as `body`, regardless of how they were archived.
     async fn is_like(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
         let Body::Skill(skill) = body else {
             return Ok(false);
@@ -214,7 +216,7 @@ impl Resources {
     /// Replaces the content of a draft.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Resources::add_version`].
+    /// There is no draft; otherwise as [`Resources::add_version`].
     pub async fn change_draft(
         &self,
         key: &Key,
@@ -239,7 +241,7 @@ impl Resources {
     /// The content of a version, for a new one that is based on it.
     ///
     /// # Errors
-    /// The caller may not make one, or there is no such version.
+    /// The caller may not create a version, or the base version does not exist.
     pub async fn body(self: &Arc<Self>, key: &Key, version: &str, caller: &Caller) -> Result<Body> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
@@ -257,10 +259,10 @@ impl Resources {
         aside(read).await?
     }
 
-    /// Names what differs from a version of another registry; `None` if there is no version of that number here.
+    /// Lists the fields that differ from a version in a remote registry; `None` if that version does not exist locally.
     ///
     /// # Errors
-    /// Its names cannot be used.
+    /// The names in the copy are invalid.
     pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Result<Option<Vec<&'static str>>> {
         Ok(self
             .applied
@@ -268,10 +270,10 @@ impl Resources {
             .and_then(|here| here.differences(copy, md5)))
     }
 
-    /// Stores a version of another registry; see [`Resource::take`].
+    /// Imports a version from a remote registry; see [`Resource::take`].
     ///
     /// # Errors
-    /// It is invalid, or is a second draft; otherwise as for any release.
+    /// The version is invalid, or would be a second draft; otherwise as for any release.
     pub async fn take(&self, copy: VersionCopy, overwrites: bool, caller: &Caller) -> Result<Released> {
         let key = &key_of(&copy)?;
         let copy = &aside(move || copy.check().map(|()| copy))
@@ -292,7 +294,7 @@ impl Resources {
     /// Unpacks an upload. Only a few are unpacked at the same time.
     ///
     /// # Errors
-    /// It is not a zip file, exceeds a limit, or has a file outside of its folder.
+    /// The upload is not a zip file, exceeds a limit, or contains a path outside its directory.
     pub async fn unpack_skill(&self, packed: Bytes) -> Result<skill::Files> {
         let Ok(_turn) = self.uploads.try_acquire() else {
             return Err(Error::Overloaded(
@@ -305,7 +307,7 @@ impl Resources {
     /// The files of a version of a skill. Must be called where blocking is allowed.
     ///
     /// # Errors
-    /// There is none, or the tables cannot be read.
+    /// The version does not exist, or the tables cannot be read.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
         self.applied.skill(key, version)
     }
@@ -313,7 +315,7 @@ impl Resources {
     /// A version of a prompt. Must be called where blocking is allowed.
     ///
     /// # Errors
-    /// There is none, or the tables cannot be read.
+    /// The version does not exist, or the tables cannot be read.
     pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
         Prompt::read(&self.content(key, version)?).map_err(bad_prompt)
     }
@@ -333,8 +335,8 @@ impl Resources {
         }))
     }
 
-    /// SHA-256, in hex, of the files of a version as the index of Agent Skills offers them. Remembered, because it takes the
-    /// whole skill to find it. Must be called where blocking is allowed.
+    /// Hex SHA-256 of the files of a version, as served by the Agent Skills index. Cached, because computing it reads
+    /// the entire skill. Must be called where blocking is allowed.
     ///
     /// # Errors
     /// The skill cannot be read.
@@ -359,7 +361,7 @@ impl Resources {
     }
 }
 
-/// Refuses a version that was written without knowing the latest one.
+/// Rejects a version that is not based on the latest one.
 fn check_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
     let latest = resource.latest().map_or("", |latest| &latest.version);
     match seen.is_none_or(|seen| seen == latest) {

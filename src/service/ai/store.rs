@@ -1,8 +1,8 @@
-//! What all parts of the AI registry read and write, and the permissions for it.
+//! Storage access and permission checks shared by all parts of the AI registry.
 //!
-//! The permission for an MCP server or an agent covers the services that the registry makes for its versions. Any other
-//! service needs a permission of its own. A reference is checked each time it is followed, not only when it is released:
-//! anyone who may write the config of a server can put a reference there.
+//! The permission for an MCP server or an agent covers the services that the registry creates for its versions. Any
+//! other service needs its own permission. A reference is checked each time it is resolved, not only when it is
+//! released, because any user who may write the config of a server can insert a reference.
 
 use std::sync::Arc;
 
@@ -18,21 +18,21 @@ use domain::config::batch::Expected;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
 use engine::error::{AiRefusal, Error, Result};
 
-/// Attempts to change something that others change at the same moment.
+/// Maximum number of attempts when a change conflicts with concurrent changes.
 const ATTEMPTS: usize = 5;
 
-/// The parts on which the AI registry is built.
+/// The services on which the AI registry depends.
 #[derive(Clone, Debug)]
 pub struct Store {
-    /// Holds MCP servers and agents.
+    /// Stores MCP servers and agents.
     pub configs: Arc<Configs>,
-    /// Holds their addresses.
+    /// Stores their addresses.
     pub registry: Arc<ServiceRegistry>,
-    /// Makes all changes.
+    /// Commits all changes.
     pub releases: Arc<Releases>,
-    /// Tells the feature level, and whether this node leads.
+    /// Reports the feature level, and whether this node is the leader.
     pub log: ReplicatedLog,
-    /// Whether strangers may read what has the scope `PUBLIC`.
+    /// Whether resources with the scope `PUBLIC` can be read without permission.
     pub is_public: bool,
 }
 
@@ -47,13 +47,14 @@ pub(super) struct Document<'a> {
 }
 
 impl Store {
-    /// Checks the permission to read. It comes before any lookup, so that a private name looks like a missing one.
+    /// Checks read permission. Call this before any lookup, so that a private name is indistinguishable from a missing
+    /// one.
     pub(super) fn allow_read(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
         self.releases
             .allow(caller, Resource::ai(namespace, Some(name)), Action::Read)
     }
 
-    /// As [`Store::allow_read`], for the route by which the caller changes something.
+    /// Like [`Store::allow_read`], for write routes.
     pub(super) fn allow_change(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
         self.releases.allow(
             caller,
@@ -62,7 +63,7 @@ impl Store {
         )
     }
 
-    /// Whether the caller may read something, which may have the scope `PUBLIC`.
+    /// Whether the caller may read a resource, which may have the scope `PUBLIC`.
     pub fn shows(&self, caller: &Caller, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
         (is_public && self.is_public) || self.allow_read(caller, namespace, name).is_ok()
     }
@@ -105,7 +106,7 @@ impl Store {
         }
     }
 
-    /// Makes a release that deletes versions. They may be too many for one entry of the log, so the summary must be last.
+    /// Commits a release that deletes versions. They may not fit into one log entry, so the summary must be last.
     pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<Released> {
         if !caller.routing.is_now() {
             return self.releases.make(caller, release).await;
@@ -118,10 +119,10 @@ impl Store {
     }
 }
 
-/// The namespace in a request.
+/// Parses the namespace of a request.
 ///
 /// # Errors
-/// It is not the id of a namespace.
+/// The value is not a valid namespace ID.
 pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
     let text = text.map(str::trim).unwrap_or_default();
     validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
@@ -138,12 +139,12 @@ pub(super) fn key_of(service: &ServiceRef) -> Result<ServiceKey> {
     name.key()
 }
 
-/// A refusal of the AI registry.
+/// Builds an AI registry rejection error.
 pub(super) fn refused(refusal: AiRefusal, text: String) -> Error {
     Error::Ai { refusal, text }
 }
 
-/// Checks a version that becomes a part of data ids.
+/// Validates a version that becomes part of Data IDs.
 pub(super) fn check_version(version: &str) -> Result<()> {
     let most = domain::ai::version::LENGTH_MAX;
     if version.len() <= most && validate::data_id(version).is_ok() {
@@ -155,7 +156,7 @@ pub(super) fn check_version(version: &str) -> Result<()> {
     )))
 }
 
-/// Repeats a change while others change the same thing in between.
+/// Retries a change that conflicts with concurrent changes.
 pub(super) async fn while_others_change<T, F: Future<Output = Result<T>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T> {

@@ -1,4 +1,5 @@
-//! Plans the way back for prompts and skills: a version that a release has brought online goes offline, and the reverse.
+//! Plans the undo of releases of prompts and skills: a version that a release brought online is taken offline, and vice
+//! versa.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -17,11 +18,11 @@ use domain::state::Record;
 use engine::clock;
 use engine::error::Result;
 
-/// Number of the newest audit rows in which a release is looked for.
+/// Maximum number of recent audit rows that are searched for a release.
 const ROWS_MAX: usize = 100_000;
 
 impl Resources {
-    /// The releases with this reason that have changed a prompt or a skill. Blocks.
+    /// The releases with this reason that changed a prompt or a skill. Blocks the thread.
     pub(in crate::service) fn with_reason(
         &self,
         namespace: Option<&NamespaceId>,
@@ -37,7 +38,7 @@ impl Resources {
         Ok(found)
     }
 
-    /// Each prompt and skill that these releases have changed, with the release that takes the change back. Blocks.
+    /// Each prompt and skill that these releases changed, with the release that reverts the change. Blocks the thread.
     pub(in crate::service) fn plan_undo(
         &self,
         caller: &Caller,
@@ -113,7 +114,7 @@ fn key_in(record: &Record) -> Option<Key> {
     })
 }
 
-/// A resource with these changes taken back, newest first; or why it stays as it is.
+/// Returns the resource with these changes reverted, newest first, or the reason why it is left unchanged.
 fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, Effect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());
     for change in changes {
@@ -124,13 +125,13 @@ fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, 
         else {
             return Err(Effect::Final);
         };
-        // A version that was deleted and made again is another one.
+        // A version that was deleted and recreated is a different version.
         let same = back
             .version(version)
             .filter(|stored| stored.created_ms <= change.at_ms);
         let turned = match (state, same.map(|stored| stored.state)) {
             (State::Draft, _) => return Err(Effect::Final),
-            // Clients that ask for its label would get no version, or another one than before the release.
+            // Clients that request its label would get no version, or a different one than before the release.
             (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
                 return Err(Effect::Keep);
             }

@@ -1,8 +1,10 @@
-//! The access data against which a request was checked, and whether its writes are still allowed after a change of it.
+//! The access data against which a request was checked, and whether its writes are still allowed after that data
+//! changes.
 //!
-//! A node checks permissions against its own state, which may be stale. So each write carries the revision of the
-//! access data that was checked, and the state rejects it if that is outdated. The proposer has caught up by then. It
-//! compares the two revisions for this caller, and proposes again unless the caller has lost something.
+//! A node checks permissions against its own state, which may be stale. Each write therefore carries the revision of
+//! the access data that was checked, and the state machine rejects the write if that revision is outdated. By then the
+//! proposer has caught up. It compares the two revisions for this caller, and proposes again unless the caller has lost
+//! access.
 
 use std::sync::Arc;
 
@@ -127,7 +129,7 @@ impl Permissions<'_> {
         self.roles().any(|role| role == ADMINISTRATOR)
     }
 
-    /// Whether no role and no permission of `other` is missing.
+    /// Whether these permissions include every role and permission of `other`.
     fn include(&self, other: &Permissions<'_>) -> bool {
         other.roles().all(|role| {
             let is_kept = |rule| self.directory.permissions_of(role).any(|own| own == rule);

@@ -1,9 +1,10 @@
-//! Lets requests start, wait or fail as [`domain::overload`] decides. Both adapters ask here before a handler runs.
+//! Admission control: admits, delays or rejects requests as [`domain::overload`] decides. Both adapters call it before
+//! a handler runs.
 //!
-//! Without pressure and limits, they only read [`Admission::is_needed`].
+//! When there is no overload and no limit, the adapters only read [`Admission::is_needed`].
 //!
-//! Requests of one connection start in the order of their arrival. So once one waits, later ones queue behind it. A delayed
-//! write keeps its turn until it is done, because two writes that start together may be stored in either order.
+//! Requests of one connection start in arrival order, so once one is delayed, later ones queue behind it. A delayed
+//! write holds its permit until it completes, because two concurrent writes may be stored in either order.
 
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
@@ -21,66 +22,70 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
-/// Maximum number of requests that wait on one connection. Further ones are refused at once, except for lifelines.
+/// Maximum number of queued requests per connection. Additional ones are rejected immediately, unless they are exempt.
 const WAITING_MAX: usize = 64;
-/// Maximum size of all waiting requests, in bytes. Further ones are refused at once, except for lifelines.
+/// Maximum total size of all queued requests, in bytes. Additional ones are rejected immediately, unless they are
+/// exempt.
 const WAITING_BYTES_MAX: usize = 128 << 20;
-/// Memory of a waiting request besides its body, in bytes.
+/// Memory overhead of a queued request, excluding its body, in bytes.
 const REQUEST_BYTES: usize = 4 << 10;
-/// A request whose turn comes this much after [`WAIT_MAX`] is refused: its client may be repeating it already.
+/// A request that is admitted this long after [`WAIT_MAX`] is rejected, because its client may already be retrying it.
 const LATE_MAX: Duration = Duration::from_millis(250);
-/// Health checks, and other lifelines, that a connection may send in a second. Further ones are ordinary requests.
+/// Maximum number of health checks, and of other exempt requests, per connection per second. Additional ones are
+/// treated as ordinary requests.
 const PROBES_MAX: u32 = 10;
 const LIFELINES_MAX: u32 = 1_000;
 
-/// Requests that are not delayed for load, because clients would be dropped, or be listed although they have gone.
+/// Requests that are exempt from throttling, because delaying them would expire live clients or keep departed ones
+/// listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lifeline {
-    /// A health check, or a query of the metrics.
+    /// A health check or a metrics query.
     Probe,
-    /// A beat or a deregistration of an instance; the renewal or release of a lock. It waits for earlier writes on its
+    /// An instance heartbeat or deregistration, or a lock renewal or release. It waits for earlier writes on its
     /// connection, which it might undo.
     Upkeep,
 }
 
-/// A request that wants to start.
+/// A request that is awaiting admission.
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival<'a> {
-    /// Its client and its kind.
+    /// The client and kind of the request.
     pub request: Request<'a>,
     /// `None` for an ordinary request.
     pub lifeline: Option<Lifeline>,
-    /// Size of its body.
+    /// Size of the request body.
     pub bytes: usize,
-    /// Where its client is counted.
+    /// Handle to the counters of the client.
     pub tally: Tally,
 }
 
-/// The state of one connection.
+/// The admission state of one connection.
 #[derive(Debug)]
 pub struct Seat {
-    /// Counts it for its address.
+    /// Counts the connection toward the total of its address.
     pub held: Held,
-    /// A second, and the numbers of probes and of other lifelines in it.
+    /// The current second, and the numbers of probes and of other exempt requests in that second.
     lifelines: Mutex<(u64, [u32; 2])>,
-    /// Requests that wait or have the turn, and the writes among them.
+    /// Number of requests that are queued or hold the permit, and of writes among them.
     queued: AtomicUsize,
     queued_writes: AtomicUsize,
-    /// Given to the waiting requests in the order in which they have asked for it.
+    /// Granted to the queued requests in FIFO order.
     turn: tokio::sync::Mutex<()>,
 }
 
-/// The permission to start. While it lives, the requests that have queued behind it wait.
+/// Permit to start a request. Requests that are queued behind it wait until it is dropped.
 #[derive(Debug, Default)]
 pub struct Turn<'a> {
     /// Time for which the request has waited.
     pub waited: Duration,
-    /// True if it must be kept until the request is done. Otherwise it is dropped once the request has started.
+    /// True if the permit must be held until the request completes. Otherwise it is dropped once the request has
+    /// started.
     pub lasts: bool,
     _kept: Option<(tokio::sync::MutexGuard<'a, ()>, Queued<'a>)>,
 }
 
-/// Numbers of requests that were delayed or refused, in the order of [`REASONS`].
+/// Numbers of delayed and rejected requests, in the order of [`REASONS`].
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     pub(super) delayed: [AtomicU64; 4],
@@ -91,11 +96,11 @@ const REASONS: [&str; 4] = ["pressure", "limit", "expensive", "observed"];
 pub(super) const EXPENSIVE: usize = 2;
 const OBSERVED: usize = 3;
 
-/// The way into this node.
+/// Admission control for this node.
 #[derive(Debug)]
 pub struct Admission {
     gate: Mutex<Gate>,
-    /// Copies of what the gate says, which need no lock.
+    /// Copies of the gate's state that can be read without the lock.
     is_needed: AtomicBool,
     has_pressure: AtomicBool,
     started: Instant,
@@ -119,7 +124,7 @@ impl Admission {
         }
     }
 
-    /// The state of a new connection.
+    /// Creates the admission state of a new connection.
     pub fn seat(&self, address: std::net::IpAddr) -> Seat {
         Seat {
             held: self.addresses.hold(address),
@@ -130,12 +135,12 @@ impl Admission {
         }
     }
 
-    /// False if every request may start at once, unless its connection [is busy](Seat::is_busy).
+    /// False if every request may start immediately, unless its connection [is busy](Seat::is_busy).
     pub fn is_needed(&self) -> bool {
         self.is_needed.load(Relaxed)
     }
 
-    /// True while this node has more work than it can do at once.
+    /// True while this node is overloaded.
     pub fn has_pressure(&self) -> bool {
         self.has_pressure.load(Relaxed)
     }
@@ -143,7 +148,7 @@ impl Admission {
     /// Checks a connection against the limits.
     ///
     /// # Errors
-    /// Its address has too many. The connection must be closed.
+    /// The address has too many connections. The connection must be closed.
     pub fn check_connection(&self, seat: &Seat, tally: impl FnOnce() -> Tally) -> Result<()> {
         if !self.is_needed() {
             return Ok(());
@@ -162,7 +167,7 @@ impl Admission {
         )))
     }
 
-    /// True if the request counts as a lifeline, because its connection has not sent too many in this second.
+    /// True if the request is treated as exempt, because its connection has not exceeded the quota for this second.
     pub fn takes_lifeline(&self, seat: &Seat, lifeline: Lifeline) -> bool {
         let second = self.since_start(clock::now()).as_secs();
         let mut counted = seat.lifelines.lock().unwrap_or_else(PoisonError::into_inner);
@@ -177,10 +182,10 @@ impl Admission {
         *count <= max
     }
 
-    /// Waits until a request may start. It takes its place in the queue when this is first polled.
+    /// Waits until a request may start. The request joins the queue when the future is first polled.
     ///
     /// # Errors
-    /// The request must not be carried out.
+    /// The request is rejected and must not be executed.
     pub async fn enter<'a>(&'a self, seat: &'a Seat, arrival: &Arrival<'_>) -> Result<Turn<'a>> {
         let arrived = clock::now();
         match arrival.lifeline {
@@ -204,7 +209,7 @@ impl Admission {
         turn.ok_or_else(|| self.refusal(reason))
     }
 
-    /// Waits for the turn of a request, and for this time. Without a time, the request is to be refused.
+    /// Waits for the permit and for the given delay. Without a delay, the request is rejected.
     async fn wait<'a>(
         &'a self,
         seat: &'a Seat,
@@ -216,11 +221,12 @@ impl Admission {
             && self.waiting_bytes.load(Relaxed) + arrival.bytes < WAITING_BYTES_MAX;
         let queued = has_room.then(|| Queued::new(self, seat, arrival))?;
         let Some(wait) = wait else {
-            // A client that is refused at once asks again at once.
+            // A client that is rejected immediately would retry immediately.
             sleep_until(arrived + WAIT_MAX).await;
             return None;
         };
-        // IMPORTANT: tokio may interrupt a busy task before the lock has noted it, and a later request would overtake.
+        // IMPORTANT: tokio may make a busy task yield before it has joined the lock's queue, and a later request would
+        // overtake it.
         let kept = timeout_at(arrived + WAIT_MAX, unconstrained(seat.turn.lock()));
         let kept = kept.await.ok()?;
         if !wait.is_zero() {
@@ -230,7 +236,7 @@ impl Admission {
         Some(Turn::after(arrived, lasts, kept, queued)).filter(|turn| turn.waited <= WAIT_MAX + LATE_MAX)
     }
 
-    /// Charges a client with a cost that only its answer has shown.
+    /// Charges a client for a cost that is only known from the response.
     pub fn charge(&self, client: Client, tally: Tally, cost: usize) {
         if cost == 0 {
             return;
@@ -242,7 +248,7 @@ impl Admission {
         }
     }
 
-    /// Takes a measurement of this node.
+    /// Records a load measurement of this node.
     pub(super) fn tick(&self, strain: Strain) {
         let now = self.since_start(clock::now());
         self.change(|gate| gate.tick(now, strain));
@@ -287,7 +293,7 @@ impl Admission {
         self.counts.shed[position(reason)].fetch_add(1, Relaxed);
     }
 
-    /// Without a reason of its own, the request has only waited behind others.
+    /// Without a reason, the request timed out only because it was queued behind others.
     fn refusal(&self, reason: Option<Reason>) -> Error {
         let by_limit = Some(Reason::Limit(0)).filter(|_| !self.has_pressure());
         self.count_refusal(reason.or(by_limit).unwrap_or(Reason::Pressure));
@@ -318,7 +324,7 @@ fn position(reason: Reason) -> usize {
 }
 
 impl Seat {
-    /// True while requests wait on this connection. Later ones must then queue behind them.
+    /// True while requests are queued on this connection. Later ones must then queue behind them.
     pub fn is_busy(&self) -> bool {
         self.queued.load(Acquire) > 0
     }
@@ -339,7 +345,7 @@ impl<'a> Turn<'a> {
     }
 }
 
-/// Counts a request while it waits or has the turn, however that ends.
+/// Guard that counts a request while it is queued or holds the permit.
 #[derive(Debug)]
 struct Queued<'a>([(&'a AtomicUsize, usize); 3]);
 

@@ -1,5 +1,5 @@
-//! Counts the requests of each client over the last minutes, and what they cost, so that operators can find the client
-//! that keeps a node busy.
+//! Counts the requests of each client over the last few minutes, and their cost, so that operators can find the client
+//! that overloads a node.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -16,16 +16,16 @@ use crate::service::questions::Question;
 use domain::overload::{Reason, WRITE_COST};
 use engine::clock;
 
-/// Number of complete minutes that are counted, in addition to the present one.
+/// Number of complete minutes that are counted, in addition to the current one.
 const MINUTES: usize = 5;
 
-/// Number of parts with a lock of their own, so that requests rarely wait for each other.
+/// Number of shards, each with its own lock, to reduce contention.
 const PARTS: usize = 16;
 
-/// Maximum number of clients of a part. At the limit, the half with the lowest cost is forgotten.
+/// Maximum number of clients per shard. At the limit, the half with the lowest cost is evicted.
 const CLIENTS_MAX: usize = 640;
 
-/// Maximum length of each text that a client sends about itself, in bytes.
+/// Maximum length of each string that a client reports about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
 
 /// Number of kinds of requests that are counted separately for a client.
@@ -34,16 +34,17 @@ const KINDS: usize = 4;
 /// Number of clients that are returned, busiest first.
 const LISTED_MAX: usize = 100;
 
-/// Requests a second over a complete minute from which on a client is logged. SDKs send a few a minute.
+/// Request rate per second, over a complete minute, at which a client is logged. SDKs normally send a few requests per
+/// minute.
 const LOGGED_FROM: f64 = 500.0;
 
 /// Interval at which the same client is logged again.
 const LOGGED_EVERY: Duration = Duration::from_secs(3_600);
 
-/// Length of a counted minute.
+/// Length of a counting bucket.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// A request, and what is known of its client.
+/// A request to be counted, with the details of its client.
 #[derive(Clone, Copy, Debug)]
 pub struct Counted<'a> {
     /// Remote address of the connection, or the one that a trusted proxy reports.
@@ -54,15 +55,15 @@ pub struct Counted<'a> {
     pub application: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
     pub asked: (&'static str, &'static str),
-    /// Whether the request changes something.
+    /// Whether the request is a write.
     pub is_write: bool,
 }
 
-/// Names a counted client, for what becomes known of its request later.
+/// Handle to the counters of a client, for recording later details of its request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tally(u64);
 
-/// Requests of a client during the last minutes.
+/// Request statistics of a client over the last few minutes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BusyClient {
@@ -78,15 +79,15 @@ pub struct BusyClient {
     pub per_second: f64,
     /// The most frequent kind of request.
     pub mostly: String,
-    /// Number of requests of that kind, at least.
+    /// Lower bound on the number of requests of that kind.
     pub of_these: u64,
-    /// Cost per second, in reads. Writes, large answers and expensive reads cost more than one.
+    /// Cost per second, in read units. Writes, large responses and expensive reads cost more than one unit.
     #[serde(default)]
     pub cost_per_second: f64,
-    /// Number of requests that were delayed or refused, or would be by a limit that only observes.
+    /// Number of requests that were delayed or rejected, or would have been by an observe-only limit.
     #[serde(default)]
     pub delayed: u64,
-    /// Why the last of them was: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there is none.
+    /// Reason for the last delay or rejection: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there was none.
     #[serde(default)]
     pub delayed_by: String,
 }
@@ -95,13 +96,13 @@ pub struct BusyClient {
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BusiestEverywhere {
-    /// Ids of members that did not answer.
+    /// IDs of members that did not respond.
     pub silent: Vec<u64>,
     /// Clients, highest cost first.
     pub clients: Vec<BusyClient>,
 }
 
-/// Requests of clients of this node.
+/// Per-client request counters of this node.
 #[derive(Debug)]
 pub struct Busiest {
     started: Instant,
@@ -114,9 +115,9 @@ struct Row {
     from: IpAddr,
     client: Box<str>,
     application: Box<str>,
-    /// Requests in each of the last minutes, at the minute's number modulo the length.
+    /// Ring buffer of per-minute counts, indexed by the minute number modulo the length.
     counts: [Minute; MINUTES + 1],
-    /// Why a request was last delayed, and whether that was only observed.
+    /// The reason for the last delay, and whether the limit was observe-only.
     delayed_by: Option<(Reason, bool)>,
     /// Number of the last minute with a request.
     minute: u64,
@@ -131,7 +132,7 @@ struct Minute {
 }
 
 impl Row {
-    /// Moves on to a minute and clears the counts that are too old.
+    /// Advances to a minute and clears the expired counts.
     fn advance(&mut self, minute: u64) {
         if minute <= self.minute {
             return;
@@ -142,7 +143,7 @@ impl Row {
                 *count = Minute::default();
             }
         }
-        // A kind that has become rare makes room for others.
+        // Decay the counts, so that a kind that has become rare frees its slot.
         for (_, count) in &mut self.kinds {
             *count = count
                 .checked_shr(u32::try_from(passed).unwrap_or(u32::MAX))
@@ -169,7 +170,7 @@ impl Row {
         } else if let Some(free) = self.kinds.iter_mut().find(|(_, count)| *count == 0) {
             *free = (asked, 1);
         } else {
-            // The algorithm of Misra and Gries: a kind that makes up more than a fifth of the requests stays.
+            // Misra-Gries algorithm: a kind that accounts for more than a fifth of the requests is retained.
             for (_, count) in &mut self.kinds {
                 *count -= 1;
             }
@@ -184,7 +185,7 @@ impl Row {
             .map_or(0, |count| u64::from(count.requests))
     }
 
-    /// The most frequent kind of request, and how many there were at least.
+    /// The most frequent kind of request, and a lower bound on its count.
     fn mostly(&self) -> (String, u64) {
         let most = self.kinds.iter().max_by_key(|(_, count)| *count);
         most.map_or_else(
@@ -230,7 +231,7 @@ fn place(minute: u64) -> usize {
 }
 
 impl Busiest {
-    /// Counts from `started` on.
+    /// Creates the counters, with `started` as the time origin.
     pub fn new(started: Instant) -> Busiest {
         Busiest {
             started,
@@ -290,7 +291,7 @@ impl Busiest {
         }
     }
 
-    /// Notes that a request that was counted is delayed or refused.
+    /// Records that a counted request is delayed or rejected.
     pub(super) fn note_delay(&self, Tally(key): Tally, reason: Reason, is_observed: bool, now: Instant) {
         if let Some(row) = self.part_of(key).get_mut(&key) {
             row.delayed_by = Some((reason, is_observed));
@@ -303,7 +304,7 @@ impl Busiest {
         Busiest::part(&self.parts[usize::try_from(key % PARTS as u64).unwrap_or(0)])
     }
 
-    /// The busiest clients, highest cost first. Clients without a request in the last minutes are forgotten.
+    /// The busiest clients, highest cost first. Clients without a request in the counting window are evicted.
     pub fn list(&self, now: Instant) -> Vec<BusyClient> {
         let minute = self.minute(now);
         let seconds = self.seconds(now);
@@ -334,7 +335,7 @@ impl Busiest {
         }
     }
 
-    /// Clients that sent at least this many requests a second during the last complete minute, highest cost first.
+    /// Clients that sent at least this many requests per second during the last complete minute, highest cost first.
     fn busier_than(&self, per_second: f64, now: Instant) -> Vec<BusyClient> {
         let mut busy = Vec::new();
         self.last_minute(now, |row, requests| {
@@ -346,14 +347,14 @@ impl Busiest {
         busy
     }
 
-    /// Requests a second of the busiest client during the last complete minute.
+    /// Requests per second of the busiest client during the last complete minute.
     pub(in crate::service) fn most_per_second(&self, now: Instant) -> f64 {
         let mut most = 0;
         self.last_minute(now, |_, requests| most = most.max(requests));
         most as f64 / MINUTE.as_secs_f64()
     }
 
-    /// Length of the counted time in seconds.
+    /// Length of the counting window, in seconds.
     fn seconds(&self, now: Instant) -> f64 {
         let running = now.saturating_duration_since(self.started);
         let counted = Duration::from_secs(60 * MINUTES as u64 + running.as_secs() % 60);
@@ -361,7 +362,7 @@ impl Busiest {
     }
 }
 
-/// Forgets the half of the clients that has the lowest cost.
+/// Evicts the half of the clients with the lowest cost.
 fn forget_half(rows: &mut HashMap<u64, Row>, minute: u64) {
     let mut sums: Vec<u64> = rows
         .values_mut()
@@ -400,11 +401,11 @@ fn cut(text: &str) -> &str {
         .unwrap_or_default()
 }
 
-/// Adds up what several nodes have counted of the same client.
+/// Merges the counts that several nodes report for the same client.
 fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
     let mut all: HashMap<(String, String, String), BusyClient> = HashMap::new();
     for mut client in lists.flatten() {
-        // Nodes of older versions know no cost.
+        // Nodes that run older versions do not report a cost.
         client.cost_per_second = client.cost_per_second.max(client.per_second);
         let key = (
             client.address.clone(),
@@ -439,7 +440,7 @@ impl Clients {
         self.busiest.list(clock::now())
     }
 
-    /// Logs each client that sends very many requests, at most once an hour. Ends with its task.
+    /// Logs each client with a very high request rate, at most once an hour. Runs until its task is cancelled.
     pub async fn log_busiest(&self) {
         let mut logged: HashMap<(String, String, String), Instant> = HashMap::new();
         loop {
@@ -467,7 +468,7 @@ impl Clients {
         }
     }
 
-    /// The clients that caused the most work during the last minutes, of all nodes.
+    /// The clients that caused the most load during the last few minutes, across all nodes.
     pub async fn busiest_everywhere(&self) -> BusiestEverywhere {
         let (mut lists, mut silent) = (vec![self.busiest_here()], Vec::new());
         for (member, clients) in self.others.ask(&Question::Busiest {}).await {

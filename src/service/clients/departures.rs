@@ -1,5 +1,5 @@
-//! What the connections that ended lately had registered and read. A dead process cannot be asked any more, and the config
-//! that has ended it is the first thing that people look for.
+//! The services and configs of recently closed connections. A crashed process can no longer be queried, and the config
+//! that caused the crash is the first thing that operators look for.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -12,15 +12,16 @@ use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::clock;
 
-/// Maximum number of connections that a node remembers; the oldest are dropped.
+/// Maximum number of closed connections that a node stores; the oldest are dropped.
 const KEPT_MAX: usize = 1_000;
-/// Maximum number of services or configs that are remembered of a connection.
+/// Maximum number of services or configs that are stored per connection.
 const NAMES_MAX: usize = 100;
-/// Maximum number of connections in an answer.
+/// Maximum number of connections in a response.
 const TOLD_MAX: usize = 50;
-/// A service is lost within this time after the end of its process, ms. Heartbeats are missed only after 30 s.
+/// Maximum time between the exit of a process and the loss of its service, in milliseconds. Missed heartbeats are only
+/// detected after 30 s.
 const LOST_WITHIN_MS: u64 = 60_000;
-/// The connections of a process end within this time, ms.
+/// The connections of one process close within this window, in milliseconds.
 const TOGETHER_MS: u64 = 2_000;
 
 #[derive(Debug)]
@@ -31,22 +32,22 @@ struct Departure {
     configs: Vec<ConfigKey>,
 }
 
-/// The connections of this node that have ended lately.
+/// The recently closed connections of this node.
 #[derive(Debug, Default)]
 pub struct Departures(Mutex<VecDeque<Departure>>);
 
-/// A connection that has ended, as nodes tell each other.
+/// A closed connection, as reported to peers.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::service) struct Departed {
     at_ms: i64,
     ip: String,
-    /// Namespace, group and data id of the configs that it has listened to.
+    /// Namespace, group and Data ID of the configs that the connection listened to.
     configs: Vec<(String, String, String)>,
 }
 
 impl Departures {
-    /// Notes the end of a connection, with the address that its client has reported.
+    /// Records a closed connection, with the address that its client reported.
     pub fn note(&self, ip: &str, mut services: Vec<ServiceKey>, mut configs: Vec<ConfigKey>) {
         if services.is_empty() && configs.is_empty() {
             return;
@@ -67,7 +68,7 @@ impl Departures {
         });
     }
 
-    /// The answer to [`Question::Departed`].
+    /// The response to [`Question::Departed`].
     pub(in crate::service) fn around(
         &self,
         at_ms: i64,
@@ -98,8 +99,8 @@ impl Departures {
 }
 
 impl Clients {
-    /// The configs that the process of a service's last instance has read. The instance had this address, and was lost at
-    /// this time. Asks all nodes.
+    /// The configs that were read by the process of a service's last instance, given the address of the instance and
+    /// the time at which it was lost. Queries all nodes.
     pub(in crate::service) async fn last_read(
         &self,
         service: &ServiceKey,
@@ -110,7 +111,7 @@ impl Clients {
             let found = all.iter().min_by_key(|one| one.at_ms.abs_diff(at_ms));
             found.map(|one| (one.ip.clone(), one.at_ms))
         };
-        // An instance may have another address than its client reports.
+        // The address of an instance may differ from the one that its client reports.
         let publishers = self.departed(at_ms, Some(service), "").await;
         let (ip, at_ms) = nearest(&publishers, at_ms).unwrap_or((ip.to_owned(), at_ms));
         let readers = self.departed(at_ms, None, &ip).await;

@@ -1,7 +1,8 @@
-//! Shares processors and memory between expensive reads: searches, exports, long lists and downloads of skills.
+//! Shares CPU and memory fairly between expensive reads: searches, exports, long lists and skill downloads.
 //!
-//! A read needs a *place* while it makes its answer, and *bytes* until its client has taken the answer. One address gets
-//! neither all places nor all bytes. Of those who wait, the address that holds least is next.
+//! A read holds a *slot* while it builds its response, and a *memory budget* until its client has received the
+//! response. One address gets neither all slots nor the entire budget. Among queued reads, the address that holds the
+//! least goes next.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -20,17 +21,17 @@ pub const LIST_BYTES: usize = 8 << 20;
 /// Memory that is reserved for unpacking a skill, in bytes.
 pub const SKILL_BYTES: usize = 64 << 20;
 
-/// Memory of all expensive reads, in bytes. One address gets three quarters of it.
+/// Memory budget for all expensive reads, in bytes. One address may use three quarters of it.
 const BYTES_MAX: usize = 256 << 20;
-/// Maximum number of reads that wait. One address may send a quarter of them. Further ones are refused.
+/// Maximum number of queued reads. One address may account for a quarter of them. Additional ones are rejected.
 const WAITING_MAX: usize = 4_096;
-/// Time after which a waiting read is refused. People and tools send these reads, and are more patient than SDKs.
+/// Timeout for a queued read. These reads come from users and tools, which have longer timeouts than SDKs.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// The expensive reads of this node.
+/// Limiter for the expensive reads of this node.
 #[derive(Debug)]
 pub struct Expensive {
-    /// Number of places that one address gets. There is one more for the others.
+    /// Number of slots that one address may use. One more is reserved for other addresses.
     places: usize,
     state: Mutex<State>,
     counts: Arc<Counts>,
@@ -39,7 +40,7 @@ pub struct Expensive {
 #[derive(Debug, Default)]
 struct State {
     all: Amount,
-    /// Only addresses that hold something.
+    /// Contains only addresses that hold a slot or memory.
     held: HashMap<IpAddr, Amount>,
     waiting: VecDeque<(IpAddr, usize, oneshot::Sender<Room>)>,
 }
@@ -50,7 +51,7 @@ struct Amount {
     bytes: usize,
 }
 
-/// What one read holds, until this is dropped.
+/// The slot and memory that one read holds. Released on drop.
 #[derive(Debug)]
 pub struct Room {
     of: Arc<Expensive>,
@@ -67,10 +68,10 @@ impl Expensive {
         }
     }
 
-    /// Waits for a place and for so many bytes. Cancel safe.
+    /// Waits for a slot and for `bytes` of memory. Cancel safe.
     ///
     /// # Errors
-    /// Too many wait, or the wait is too long.
+    /// The queue is full, or the wait timed out.
     pub async fn enter(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<Room> {
         let (grant, mut granted) = oneshot::channel();
         self.change(|state| {
@@ -95,7 +96,7 @@ impl Expensive {
         ))
     }
 
-    /// Changes the state, and lets those start who fit then.
+    /// Updates the state, and starts the queued reads that now fit.
     fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
         let mut granted = Vec::new();
         let mut state = self.state();
@@ -106,14 +107,14 @@ impl Expensive {
             state.exchange(address, Amount::default(), amount);
             granted.push((grant, Room { of, address, amount }));
         }
-        // IMPORTANT: a room that nobody takes is dropped, which needs the lock.
+        // IMPORTANT: an unclaimed permit is dropped, which takes the lock.
         drop(state);
         for (grant, room) in granted {
             drop(grant.send(room));
         }
     }
 
-    /// Position of the waiting read that starts next.
+    /// Position of the queued read that starts next.
     fn next(&self, state: &State) -> Option<usize> {
         if state.all.places > self.places {
             return None;
@@ -151,7 +152,8 @@ impl State {
 }
 
 impl Room {
-    /// The answer is made, or is sent while it is made. Gives the place back, and keeps only so many bytes.
+    /// Releases the slot and keeps only `bytes` of memory. Call this once the response is built, or when it is
+    /// streamed.
     pub fn keep(&mut self, bytes: usize) {
         let (address, new) = (self.address, Amount { places: 0, bytes });
         let old = std::mem::replace(&mut self.amount, new);

@@ -1,4 +1,5 @@
-//! The limits that operators set for clients. They are documents, so every node has all of them, and enforces them by itself.
+//! Client rate limits set by operators. They are stored as replicated documents, so every node has all of them and
+//! enforces them independently.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,8 +23,9 @@ pub struct Limits {
     state: Arc<Reader>,
     documents: Documents,
     admission: Arc<Admission>,
-    /// The documents from which the enforced limits were read, and the time in which no limit ends, ms since 1970. A
-    /// clock that is set back leaves that time too, so a limit that a wrong clock has ended applies again.
+    /// The documents from which the enforced limits were read, and the Unix time range, in milliseconds, within which
+    /// no limit expires. A clock that is set back also leaves this range, so a limit that expired because of a wrong
+    /// clock applies again.
     enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
@@ -38,8 +40,8 @@ impl Limits {
         }
     }
 
-    /// The limits whose time is not over, with their numbers. One that cannot be read is listed without figures, so that it
-    /// can be removed.
+    /// The unexpired limits, with their numbers. A limit that cannot be parsed is listed without values, so that it can
+    /// be removed.
     pub fn all(&self) -> Vec<(u32, Limit)> {
         let stored = (1..=LIMITS_MAX).filter_map(|number| {
             let limit = self.documents.get::<Limit>(&number).transpose()?;
@@ -80,7 +82,7 @@ impl Limits {
     /// Removes a limit.
     ///
     /// # Errors
-    /// There is none with this number; otherwise as for any write.
+    /// There is no limit with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removal = |seen: &document::Seen| match seen.exists() {
             true => Ok(None),
@@ -91,7 +93,7 @@ impl Limits {
         Ok(())
     }
 
-    /// Gives the present limits to the admission, if they may have changed.
+    /// Passes the current limits to admission control, if they may have changed.
     pub(super) fn enforce(&self) {
         let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = self.state.documents();

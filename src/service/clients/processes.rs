@@ -1,8 +1,8 @@
-//! Processes of applications, put together from their connections.
+//! Groups connections into application processes.
 //!
-//! An SDK opens one connection for configs and another one for services, and neither says which process it belongs to.
-//! Connections probably belong together if they have the same address, application and SDK, and began within seconds.
-//! Where several fit, they stay together as one group, and the group says how many processes it stands for.
+//! An SDK opens one connection for configs and another for services, and neither identifies its process. Connections
+//! probably belong together if they have the same address, application and SDK, and were opened within seconds of each
+//! other. Ambiguous connections form one group, which reports how many processes it represents.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,14 +10,14 @@ use serde::Serialize;
 
 use super::ConnectedClient;
 
-/// Connections of a process begin within this time, ms. An application connects the first time it uses an SDK, so the
-/// second connection may come some seconds after the first one.
+/// The connections of one process open within this window, in milliseconds. An application connects on first use of an
+/// SDK, so the second connection may follow a few seconds after the first.
 const TOGETHER_MS: i64 = 10_000;
 
-/// Label by which SDKs say what a connection is for: `config`, `naming` or `lock`.
+/// Label in which SDKs state the purpose of a connection: `config`, `naming` or `lock`.
 const MODULE: &str = "module";
 
-/// One process, or several that cannot be told apart.
+/// One process, or several that are indistinguishable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Process {
@@ -27,11 +27,11 @@ pub struct Process {
     pub application: String,
     /// Name and version of the SDK.
     pub sdk: String,
-    /// Number of processes. If it is more than 1, no connection says which of them it belongs to.
+    /// Number of processes. If it is more than 1, connections cannot be attributed to individual processes.
     pub count: usize,
-    /// Time of the first connection, ms since 1970.
+    /// Time of the first connection, as Unix time in milliseconds.
     pub begun_ms: i64,
-    /// The process' connections, oldest first, each with the id of its node.
+    /// The connections of the process, oldest first, each with its node ID.
     pub connections: Vec<(u64, ConnectedClient)>,
 }
 
@@ -49,7 +49,7 @@ impl Process {
     }
 }
 
-/// Puts connections together.
+/// Groups connections into processes.
 pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (node, client) in connections {
@@ -61,7 +61,7 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
         connections.sort_by_key(|(_, client)| client.registered_ms);
         for (application, connections) in by_application(connections) {
             let groups = if most_of_a_module(&connections) == 1 {
-                // One of each: also a connection that was opened anew belongs to this process.
+                // With one connection per module, even a reopened connection belongs to this process.
                 vec![connections]
             } else {
                 begun_together(connections)
@@ -79,7 +79,7 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     found
 }
 
-/// Puts connections together for a list, in which each process must occur once.
+/// Groups connections for a list, in which each process must appear exactly once.
 pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for one in processes(connections) {
@@ -91,8 +91,8 @@ pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     alike.into_values().flat_map(with_halves_joined).collect()
 }
 
-/// If several Python applications start together at one address, their connections for configs have names, and those
-/// for services are one group without a name. They all become one group, which names each application.
+/// If several Python applications start together at one address, their config connections have application names, and
+/// their naming connections form one unnamed group. Merges them all into one group that lists each application.
 fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
     let (mut nameless, others): (Vec<_>, Vec<_>) = all
         .into_iter()
@@ -100,7 +100,7 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
     let mut halves: Vec<Vec<Process>> = vec![Vec::new(); nameless.len()];
     let mut found = Vec::new();
     for one in others {
-        // The groups without a name follow each other in time.
+        // The unnamed groups are sorted by time.
         let first = nameless.partition_point(|group| group.newest_ms() < one.begun_ms - TOGETHER_MS);
         let is_half = !one.application.is_empty()
             && one.is_only_for("config")
@@ -128,7 +128,7 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
     nameless
 }
 
-/// A connection that names its application.
+/// A connection that reports its application name.
 struct Named {
     at_ms: i64,
     application: String,
@@ -136,9 +136,9 @@ struct Named {
     run: usize,
 }
 
-/// Divides the connections of an address, oldest first, by application. The Python SDK names it for configs, but not for
-/// services. So a connection without a name belongs to the application beside it: to the only one if there is one
-/// connection of each module, or else to the only one that has connected at the same time.
+/// Partitions the connections of an address, oldest first, by application. The Python SDK sends the application name on
+/// config connections, but not on naming connections. An unnamed connection is therefore assigned to the only
+/// application if there is one connection per module, or else to the only application that connected at the same time.
 fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {
     let mut named: Vec<Named> = Vec::new();
     for (_, client) in &connections {
@@ -182,7 +182,7 @@ fn only(named: &[Named]) -> Option<&str> {
     (first.run == last.run).then_some(&first.application)
 }
 
-/// Java sends `unknown` if nobody has named the application.
+/// The Java SDK sends `unknown` if no application name is configured.
 fn application_of(client: &ConnectedClient) -> &str {
     match client.app_name.as_str() {
         "unknown" => "",
@@ -205,7 +205,7 @@ fn most_of_a_module(connections: &[(u64, ConnectedClient)]) -> usize {
     counts.into_values().max().unwrap_or(0)
 }
 
-/// Splits connections, oldest first, where one begins long after the one before it.
+/// Splits connections, oldest first, wherever there is a long gap between connection times.
 fn begun_together(connections: Vec<(u64, ConnectedClient)>) -> Vec<Vec<(u64, ConnectedClient)>> {
     let mut groups: Vec<Vec<(u64, ConnectedClient)>> = Vec::new();
     let mut last_ms = i64::MIN;
@@ -259,7 +259,7 @@ mod tests {
             connection("c", "10.0.0.1", "config", 60_000),
             connection("d", "10.0.0.1", "naming", 61_000),
             connection("e", "10.0.0.2", "config", 0),
-            // Opened anew after its node was restarted.
+            // Reopened after its node was restarted.
             connection("f", "10.0.0.2", "naming", 900_000),
         ]);
         assert_eq!(

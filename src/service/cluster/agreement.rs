@@ -1,14 +1,14 @@
 //! Checks that this node has the same state as the other members.
 //!
-//! Once a second, this node asks all others for digests of their state after certain log entries: its own newest one,
-//! those that the others had reached a second ago, and marks further back, so that nodes that are far apart have an
-//! entry in common. The answers are evaluated by a plain value ([`comparison`]). A difference is reported to operators,
-//! and a node that differs from a majority reports itself as unhealthy to load balancers. Nothing else depends on it:
-//! raft and the membership stay as they are. The answers also tell this node whether it lags, and whether its clock is
-//! right.
+//! Once a second, this node queries all peers for digests of their state after certain log entries: its own latest
+//! entry, those that the peers had reached a second ago, and checkpoints further back, so that nodes that are far apart
+//! still have an entry in common. The responses are evaluated without I/O in [`comparison`]. A divergence is reported
+//! to operators, and a node that differs from a majority reports itself as unhealthy to load balancers. There is no
+//! other effect: Raft and the membership are unchanged. The responses also show whether this node lags, and whether its
+//! clock is correct.
 //!
-//! A node without a state (because it has just joined, or a snapshot is being installed) returns no digests. Nodes of
-//! versions that do not know the question are left out.
+//! A node without a state (because it has just joined, or a snapshot is being installed) returns no digests. Nodes
+//! whose version does not support the query are skipped.
 
 mod clocks;
 mod comparison;
@@ -37,13 +37,13 @@ use engine::metrics::{Page, names};
 /// Interval between two rounds.
 const EVERY: Duration = Duration::from_secs(1);
 
-/// Time limit for connecting to a member, and again for its answer.
+/// Timeout for connecting to a member, and separately for its response.
 const WITHIN: Duration = Duration::from_secs(1);
 
-/// Maximum number of log entries in a question. Further ones are ignored.
+/// Maximum number of log indexes in a query. Additional ones are ignored.
 const PLACES_MAX: usize = 128;
 
-/// Number of marks in a question. Each is twice as far back as the one before.
+/// Number of checkpoints in a query. Each is twice as far back as the previous one.
 const MARKS: u32 = 10;
 
 /// Result of the last round.
@@ -67,31 +67,30 @@ struct ComparisonResult {
     divergences: Vec<Divergence>,
     /// Number of members that differ from this node.
     differing: usize,
-    /// Time of the last comparison with another node, ms since 1970; 0: never.
+    /// Time of the last comparison with another node, as Unix time in milliseconds; 0 if there was none.
     compared_ms: i64,
-    /// Clocks and settings that differ, as sentences for operators. Only the leader reports them, so that each appears
-    /// once.
+    /// Warnings about clocks and settings that differ. Only the leader reports them, so that each appears once.
     warnings: Vec<String>,
 }
 
-/// Answer of a node: digests of its state after the entries in question, and after its newest one. A point is the
-/// index, the checksum of the entry, and the digest in hexadecimal digits.
+/// Response of a node: digests of its state after the requested entries, and after its latest one. A point consists of
+/// the index, the checksum of the entry, and the digest in hex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::service) struct Points {
     definition: u32,
     points: Vec<(u64, u32, String)>,
-    /// Time of the answer, ms since 1970. 0 from older versions.
+    /// Time of the response, as Unix time in milliseconds. Older versions send 0.
     #[serde(default)]
     wall_ms: i64,
-    /// Fingerprint of the settings that give roles to accounts of the company. `None` from older versions.
+    /// Fingerprint of the role mapping settings for external accounts. `None` from older versions.
     #[serde(default)]
     company: Option<u64>,
-    /// Name of its [`ReplicaState`]. `None` from versions before 0.5.
+    /// Name of the node's [`ReplicaState`]. `None` from versions before 0.5.
     #[serde(default)]
     state: Option<String>,
 }
 
-/// Answer of a member.
+/// Response of a member.
 struct MemberAnswer {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
@@ -194,15 +193,15 @@ impl Cluster {
         self.agreement.result.load().divergences.clone()
     }
 
-    /// Clocks and settings of members that differ from those of this node, if it leads, and damage of this node, as
-    /// sentences for operators.
+    /// Warnings for operators: damage on this node and, if it is the leader, members whose clocks or settings differ
+    /// from its own.
     pub fn member_warnings(&self) -> Vec<String> {
         let warnings = self.agreement.result.load().warnings.clone();
         warnings.into_iter().chain(self.damage_warning()).collect()
     }
 
-    /// A sentence for each member that gives other roles to accounts of the company. A login there would change what one
-    /// here has stored.
+    /// A warning for each member that maps external accounts to different roles. A login on that member would overwrite
+    /// the roles stored by a login on this node.
     fn other_settings(&self, answers: &BTreeMap<NodeId, MemberAnswer>) -> Vec<String> {
         let here = self.node.company();
         let differ = |answer: &MemberAnswer| answer.company.is_some_and(|there| there != here);
@@ -229,7 +228,7 @@ impl Cluster {
             .cloned()
     }
 
-    /// Digests of the state after these entries, as far as they are remembered, and of the present state.
+    /// Digests of the state after these entries, where still available, and of the current state.
     pub(in crate::service) fn points_at(&self, at: &[u64]) -> Points {
         let asked = at
             .iter()
@@ -253,7 +252,7 @@ impl Cluster {
         page.number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
 
-    /// Indices of the log entries to ask about.
+    /// The log indexes to query.
     fn places(&self, stood: &BTreeSet<Index>) -> Vec<u64> {
         let Some(newest) = self.state.newest_point() else {
             return Vec::new();
@@ -269,7 +268,8 @@ impl Cluster {
     }
 }
 
-/// The current peer with the highest applied index. A peer of an older version counts as current if it is the leader.
+/// The up-to-date peer with the highest applied index. A peer that runs an older version counts as up to date if it is
+/// the leader.
 fn best_peer(answers: &BTreeMap<NodeId, MemberAnswer>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
     let current = answers.iter().filter(|(id, answer)| match &answer.state {
         Some(state) => state == ReplicaState::Current.as_str(),
@@ -304,7 +304,7 @@ async fn ask_all(
     }
     let mut answers = BTreeMap::new();
     while let Some(asked) = asking.join_next().await {
-        // A task that panicked counts as no answer.
+        // A task that panicked counts as no response.
         if let Ok((member, Some((line, answer)))) = asked {
             if let Some(answer) = answer {
                 answers.insert(member.id, answer);
@@ -328,7 +328,8 @@ async fn connect(credentials: &Credentials, member: &Member) -> Option<PeerClien
         .ok()
 }
 
-/// The connection, if it can be used again, and the answer; no answer from a member of an older version.
+/// Returns the connection, if it can be reused, and the response. A member that runs an older version gives no
+/// response.
 async fn ask(line: Option<PeerClient>, question: Bytes) -> Option<(PeerClient, Option<MemberAnswer>)> {
     let mut line = line?;
     let asked = clock::wall_ms();
@@ -367,7 +368,7 @@ fn read((index, log, state): &(u64, u32, String)) -> Option<Point> {
     })
 }
 
-/// Logs new differences, and the end of all differences.
+/// Logs new divergences, and when all of them are resolved.
 fn log_changes(before: &[Divergence], now: &[Divergence]) {
     let among = |all: &[Divergence], one: &Divergence| {
         all.iter().any(|other| {

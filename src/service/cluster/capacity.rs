@@ -1,4 +1,4 @@
-//! How much of each limit this node uses, and which lists are near the limits of SDKs.
+//! Usage of each capacity limit on this node, and instance lists that are close to SDK size limits.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -8,19 +8,19 @@ use engine::capacity::{Capacity, Share, Watched};
 use engine::discovery::{Discovery, WIDE_BYTES};
 use engine::metrics::{Grpc, Page, names, process};
 
-/// Reads the use of each limit from its owner.
+/// Reads the usage of each limit from the component that enforces it.
 #[derive(Debug)]
 pub struct Gauges {
     /// The limits.
     pub capacity: Arc<Capacity>,
-    /// Holds instances and rendered answers.
+    /// Stores instances and rendered responses.
     pub discovery: Arc<Discovery>,
     /// Counts connections.
     pub grpc: Arc<Grpc>,
 }
 
 impl Gauges {
-    /// The present use of each limit.
+    /// The current usage of each limit.
     pub fn shares(&self) -> Vec<Share> {
         let (capacity, figures) = (&self.capacity, self.discovery.figures());
         let usage = process::usage().filter(|_| capacity.memory_bytes() > 0);
@@ -38,7 +38,7 @@ impl Gauges {
             .saturating_sub(self.grpc.peers.load(Relaxed));
         let kinds = [Watched::Configs, Watched::Services];
         let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
-        // The share counts as full as soon as one of the two kinds is refused.
+        // The budget counts as full as soon as either of the two kinds is rejected.
         let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
         let registry_bytes = figures.registry_bytes;
         let shares = [

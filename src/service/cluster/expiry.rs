@@ -1,6 +1,6 @@
-//! What an operator must do by a date, before clients notice: certificates and API tokens that end, renewed certificates
-//! that cannot be used, connections in clear text, cluster tokens that are being replaced, settings of Nacos, limits
-//! that are near.
+//! Notices that require operator action before clients are affected: expiring certificates and API tokens, renewed
+//! certificates that are invalid, plaintext connections, cluster token rotation, legacy Nacos settings, and limits that
+//! are almost reached.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,25 +16,25 @@ use engine::cluster::{ClusterToken, Transport};
 use engine::metrics::{Page, names};
 use engine::tls::{InUse, Tls};
 
-/// Interval at which the server checks what has to be logged.
+/// Interval at which the server checks for notices to log.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// Interval at which the same thing is logged again, ms.
+/// Interval at which the same notice is logged again, in milliseconds.
 const AGAIN_AFTER_MS: i64 = 24 * 3_600 * 1_000;
 
-/// Something that an operator should know, with the next step.
+/// A notice for operators, including the action to take.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Notice {
-    /// A whole sentence, without the node that says it.
+    /// A complete sentence that does not name the reporting node.
     pub sentence: String,
-    /// Whether something already fails. Otherwise nothing does yet, and nodes can be restarted and upgraded meanwhile.
+    /// Whether something is already failing. If not, nodes can still be restarted and upgraded.
     pub is_problem: bool,
-    /// Whether it concerns this node and not the whole cluster.
+    /// Whether the notice applies to this node rather than the entire cluster.
     pub is_of_node: bool,
 }
 
 impl Notice {
-    /// The sentence for readers who see those of all nodes.
+    /// The message for a list that combines the notices of all nodes.
     pub fn of(&self, node: u64) -> String {
         if self.is_of_node {
             format!("node {node}: {}", self.sentence)
@@ -44,7 +44,7 @@ impl Notice {
     }
 }
 
-/// Finds out what must be done by a date.
+/// Collects the notices of this node.
 #[derive(Debug)]
 pub struct Notices {
     access: Arc<Access>,
@@ -54,14 +54,15 @@ pub struct Notices {
     token: ClusterToken,
     /// TLS of the ports that have a certificate.
     tls: Vec<Arc<Tls>>,
-    /// What the settings have from Nacos or an earlier version, in sentences.
+    /// Messages about settings carried over from Nacos or an earlier version.
     carried: Vec<String>,
-    /// The use of each limit.
+    /// The usage of each limit.
     pub gauges: Gauges,
 }
 
 impl Notices {
-    /// `tls` are the ports that have a certificate, `carried` what the settings have from Nacos or an earlier version.
+    /// `tls` lists the ports that have a certificate. `carried` contains messages about settings carried over from
+    /// Nacos or an earlier version.
     pub fn new(
         access: Arc<Access>,
         transport: Transport,
@@ -104,7 +105,7 @@ impl Notices {
         notices
     }
 
-    /// Logs each notice when it appears, and then once a day. Ends with its task.
+    /// Logs each notice when it appears, and then once a day. Runs until its task is cancelled.
     pub async fn log(&self) {
         let mut logged: BTreeMap<Notice, i64> = BTreeMap::new();
         loop {
@@ -136,7 +137,7 @@ impl Notices {
             });
         }
         let in_use: Vec<InUse> = self.tls.iter().flat_map(|tls| tls.in_use()).collect();
-        // While an authority is replaced, the file has the old one too.
+        // During CA rotation, the file also contains the old CA certificate.
         let has_authority = in_use.iter().any(|one| {
             one.is_authority
                 && one
@@ -162,7 +163,7 @@ impl Notices {
                      (docs/operations.md, \"Tokens\")",
                     token.name
                 ),
-                // Many tokens end because nobody needs them any more.
+                // Many tokens expire because they are no longer needed.
                 is_problem: false,
                 is_of_node: false,
             })
@@ -207,7 +208,7 @@ impl Notices {
         notices
     }
 
-    /// Metrics of the limits, and of what ends by a date.
+    /// Renders the metrics for limits and expiry times.
     pub(in crate::service) fn render(&self, page: &mut Page) {
         self.gauges.render(page);
         let in_use: Vec<(InUse, String)> = self
@@ -292,7 +293,7 @@ fn of_certificate(one: &InUse, has_authority: bool, now_ms: i64) -> Option<Notic
     })
 }
 
-/// How to say that something ends soon, and whether it has ended. `None` if there is time.
+/// Describes an imminent or past expiry, and returns whether it has passed. `None` if the expiry is not near.
 fn ending(validity: Validity, now_ms: i64) -> Option<(String, bool)> {
     let until = date_time(validity.until_ms);
     if validity.has_ended(now_ms) {

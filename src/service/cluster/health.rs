@@ -5,10 +5,10 @@ use serde::Serialize;
 
 use super::Cluster;
 
-/// Metrics of raft in the format of r-nacos, for its users.
+/// Raft metrics in the format of r-nacos, for compatibility.
 #[derive(Debug, Serialize)]
 pub struct RaftMetrics {
-    /// Node id.
+    /// Node ID.
     pub id: u64,
     /// `Leader`, `Follower`, `Candidate`, or `NonVoter` for a learner.
     pub state: &'static str,
@@ -18,7 +18,7 @@ pub struct RaftMetrics {
     pub last_log_index: u64,
     /// Last applied index.
     pub last_applied: u64,
-    /// Node id of the leader.
+    /// Node ID of the leader.
     pub current_leader: Option<u64>,
     /// Members of the cluster.
     pub membership_config: MembershipConfig,
@@ -27,9 +27,9 @@ pub struct RaftMetrics {
 /// Voters, in the format of r-nacos.
 #[derive(Debug, Serialize)]
 pub struct MembershipConfig {
-    /// Ids of the voters.
+    /// IDs of the voters.
     pub members: Vec<u64>,
-    /// Ids of the future voters while the membership is changing.
+    /// IDs of the new voters during a membership change.
     pub members_after_consensus: Option<Vec<u64>>,
 }
 
@@ -37,7 +37,7 @@ impl Cluster {
     /// Checks that this node needs no attention from an operator.
     ///
     /// # Errors
-    /// The reason why it does, as a sentence for operators.
+    /// A message for operators that describes the problem.
     pub fn health(&self) -> Result<(), String> {
         self.check_data()?;
         let status = self.log.consensus().status();
@@ -52,14 +52,14 @@ impl Cluster {
         self.check_caught_up()
     }
 
-    /// Checks that new clients should come to this node. Low disk space and a lost majority affect all nodes at once, so
-    /// they do not count.
+    /// Checks that this node should receive new clients. Low disk space and loss of quorum affect all nodes
+    /// simultaneously, so they are ignored.
     ///
     /// # Errors
     /// As [`Cluster::health`].
     pub fn readiness(&self) -> Result<(), String> {
         self.check_data()?;
-        // A rollout must stop at a node that cannot reach its peers. Otherwise it would destroy the majority.
+        // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.
         self.check_caught_up()
     }
 
@@ -98,7 +98,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Metrics of raft in the format of r-nacos.
+    /// Raft metrics in the format of r-nacos.
     pub fn raft_metrics(&self) -> RaftMetrics {
         let status = self.log.consensus().status();
         let (raft, applied) = (&status.raft, self.log.consensus().applied());
@@ -132,7 +132,7 @@ impl Cluster {
         }
     }
 
-    /// The highest id that a config or a row of its history can have at present, and the id of this node.
+    /// The highest ID that a config or a history row can currently have, and the ID of this node.
     pub fn newest_id(&self) -> (u64, u64) {
         let node = self.log.consensus().status().identity.id.0;
         (domain::state::first_id(self.log.consensus().applied()), node)

@@ -16,27 +16,27 @@ use engine::cluster::{Call, CallReply};
 use engine::error::{Error, Result};
 use engine::metrics::process;
 
-/// Time limit for a change of the membership.
+/// Timeout for a membership change.
 const CHANGE_WITHIN: Duration = Duration::from_secs(10);
 
-/// A member that has more entries to apply is still catching up.
+/// A member with more unapplied entries than this is still catching up.
 const BEHIND_MAX: u64 = 10_000;
 
-/// A member as reported by itself. Only id and address are known of a member that does not answer.
+/// A member's self-reported state. For an unresponsive member, only the ID and address are known.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberState {
-    /// Id of the member.
+    /// ID of the member.
     pub id: u64,
     /// Address for other nodes.
     pub address: String,
     /// HTTP address for clients.
     pub http_address: String,
-    /// True if it has answered.
+    /// True if the member responded.
     pub is_reachable: bool,
     /// Version of the server.
     pub version: String,
-    /// Its role.
+    /// Raft role of the member.
     pub role: MemberRole,
     /// Whether its state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions before 0.5 do not report it.
     pub replica_state: Option<String>,
@@ -48,27 +48,28 @@ pub struct MemberState {
     pub applied: u64,
     /// Highest feature level that its version supports.
     pub feature_level: u32,
-    /// Free space on its data volume, bytes.
+    /// Free space on the data volume, in bytes.
     pub free_bytes: u64,
     /// State of the free space.
     pub space: MemberSpace,
-    /// Size of its tables, bytes.
+    /// Size of the tables, in bytes.
     pub stored_bytes: u64,
-    /// Resident memory of the process, bytes.
+    /// Resident memory of the process, in bytes.
     pub memory_bytes: u64,
     /// Number of clients connected over gRPC.
     pub clients: usize,
     /// Load of the machine, relative to the number of processors.
     pub load: f64,
-    /// Time since its start, seconds.
+    /// Uptime, in seconds.
     pub uptime_s: u64,
-    /// What an operator must do by a date, as sentences.
+    /// Notices that require operator action.
     pub notices: Vec<String>,
-    /// State of its data folder. Versions before 0.4 do not report it.
+    /// State of the data directory. Versions before 0.4 do not report it.
     pub folder: Option<FolderState>,
-    /// How much of each limit it uses. Versions before 0.4 do not report it.
+    /// Usage of each limit. Versions before 0.4 do not report it.
     pub shares: Vec<Share>,
-    /// When the node that asks had no connection to it, oldest first. That node fills this in.
+    /// Periods during which the querying node had no connection to this member, oldest first. Filled in by the querying
+    /// node.
     pub silences: Vec<Silence>,
 }
 
@@ -76,15 +77,15 @@ pub struct MemberState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
-    /// It leads the cluster.
+    /// Leads the cluster.
     Leader,
-    /// It votes, and follows a leader or waits for one.
+    /// Votes, and follows a leader or waits for one.
     Follower,
-    /// It asks for votes.
+    /// Requests votes.
     Candidate,
-    /// It gets the log, but does not vote.
+    /// Replicates the log, but does not vote.
     Learner,
-    /// It has not answered, or has named a role of a later version.
+    /// The member did not respond, or reported a role from a later version.
     #[default]
     #[serde(rename = "", other)]
     Unknown,
@@ -94,25 +95,25 @@ pub enum MemberRole {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberSpace {
-    /// It accepts writes.
+    /// The member accepts writes.
     Ample,
-    /// It only accepts deletions.
+    /// The member accepts only deletions.
     Low,
-    /// It accepts nothing.
+    /// The member accepts no writes.
     Critical,
-    /// It has not answered, or has named a level of a later version.
+    /// The member did not respond, or reported a level from a later version.
     #[default]
     #[serde(rename = "", other)]
     Unknown,
 }
 
-/// What a member knows about its data folder.
+/// The state of a member's data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FolderState {
-    /// True if it counts for the majority, and is not far behind its leader.
+    /// True if the member counts toward the quorum, and is not far behind the leader.
     pub counts: bool,
-    /// A sentence for each damaged file.
+    /// A message for each damaged file.
     pub damage: Vec<String>,
     /// See [`storage::WriterMetrics::excess_bytes`].
     pub excess_bytes: u64,
@@ -121,7 +122,7 @@ pub struct FolderState {
 }
 
 impl Cluster {
-    /// All members, sorted by id.
+    /// All members, sorted by ID.
     pub async fn members(&self) -> Vec<MemberState> {
         let mut members = vec![self.member_here()];
         for (member, state) in self.others.ask::<MemberState>(&Question::Member {}).await {

@@ -1,4 +1,4 @@
-//! How busy the members are, and how clients are distributed over them.
+//! Load of the members, and the distribution of clients across them.
 
 use raft::Member;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use domain::model::address;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// How busy a node is.
+/// Load of a node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Load {
@@ -20,25 +20,25 @@ pub struct Load {
     pub clients: usize,
     /// Load average of the machine over the last minute.
     pub load: f64,
-    /// The same relative to the number of processors, 0 to 1.
+    /// Load average relative to the number of CPUs, from 0 to 1.
     pub cpu: f64,
 }
 
 /// A member, as seen by the node that received the request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
-    /// Id of the node.
+    /// ID of the node.
     pub id: u64,
-    /// `host:port` of its HTTP port. If the member does not answer, it is derived from its peer port by the default
-    /// distance.
+    /// `host:port` of the HTTP port. If the member does not respond, it is derived from the peer port using the default
+    /// offset.
     pub address: String,
-    /// Load of the node; `None` if it does not answer.
+    /// Load of the node; `None` if it does not respond.
     pub load: Option<Load>,
 }
 
 #[cfg(test)]
 impl Node {
-    /// A node with this number of clients; `None`: it does not answer.
+    /// A node with this number of clients; `None` for an unresponsive node.
     pub(crate) fn with_clients(id: u64, clients: Option<usize>) -> Node {
         Node {
             id,
@@ -51,11 +51,11 @@ impl Node {
     }
 }
 
-/// Default distance from the HTTP port to the port for peers.
+/// Default offset from the HTTP port to the peer port.
 const PORT_DISTANCE: u16 = 1_000;
 
 impl Cluster {
-    /// All members with their loads, sorted by id.
+    /// All members with their loads, sorted by ID.
     pub async fn nodes(&self) -> Vec<Node> {
         let mut nodes: Vec<_> = self
             .others
@@ -80,8 +80,8 @@ impl Cluster {
         nodes
     }
 
-    /// `host:port` of the HTTP port of a member. If the member does not answer, its HTTP port is derived from its peer
-    /// port. The address of this node if the member has been removed from the cluster.
+    /// `host:port` of the HTTP port of a member. If the member does not respond, its HTTP port is derived from its peer
+    /// port. Returns the address of this node if the member has been removed from the cluster.
     pub async fn http_address_of(&self, id: u64) -> String {
         if id == self.node.id() {
             return self.node.address();
@@ -97,9 +97,9 @@ impl Cluster {
         }
     }
 
-    /// Distributes clients evenly. A node whose number of clients exceeds the average by more than this share sends the
-    /// excess to one node with few clients. The clients arrive there within seconds, and [`Cluster::nodes`] then shows
-    /// the result. False if a node could not be asked.
+    /// Rebalances clients. A node whose client count exceeds the average by more than `factor` redirects the excess to
+    /// one node with few clients. The clients reconnect within seconds, and [`Cluster::nodes`] then shows the result.
+    /// Returns false if a node could not be reached.
     pub async fn balance_clients(&self, factor: f64) -> bool {
         let nodes = self.nodes().await;
         let mut done = nodes.iter().all(|node| node.load.is_some());
@@ -158,7 +158,7 @@ impl Cluster {
 /// An instruction to send clients from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Move {
-    /// Id of the node with too many clients.
+    /// ID of the node with too many clients.
     from: u64,
     /// Address of a node with few clients.
     to: String,

@@ -1,4 +1,4 @@
-//! Updates the [`ReplicaState`] of this node after each round of questions to its peers, and logs each change.
+//! Updates the [`ReplicaState`] of this node after each round of peer queries, and logs each change.
 
 use raft::{Index, NodeId, Space};
 
@@ -17,7 +17,7 @@ pub(super) struct ReplicaMonitor {
 }
 
 impl Cluster {
-    /// `best_peer` is the current peer with the highest applied index.
+    /// `best_peer` is the up-to-date peer with the highest applied index.
     pub(super) fn update_replica_state(
         &self,
         monitor: &mut ReplicaMonitor,
@@ -52,7 +52,7 @@ impl Cluster {
                 "this node is isolated: it has no leader and knows of no peer that is more up to date. It rejects \
                  writes and serves data that may be stale. Start the other nodes, or check the network"
             ),
-            // `Readiness::run` has logged the end of the start.
+            // `Readiness::run` has already logged the end of startup.
             ReplicaState::Current if before != ReplicaState::Starting => {
                 tracing::info!(
                     applied = applied.0,
@@ -63,7 +63,7 @@ impl Cluster {
         }
     }
 
-    /// The most likely reason why this node applies nothing.
+    /// The most likely reason why this node is not applying entries.
     pub(super) fn lag_cause(&self) -> &'static str {
         let status = self.log.consensus().status();
         let raft = &status.raft;

@@ -1,8 +1,8 @@
-//! The addresses at which clients reach the members, for SDKs that ask an `endpoint` for their servers.
+//! The addresses at which clients reach the members, for SDKs that fetch their server list from an `endpoint`.
 //!
-//! The list follows the membership, not the health: one that shrank during an election would move all SDKs to one node.
-//! Each node knows its own address from its settings, and asks the others for theirs. They also tell what they know of third
-//! members, so that a node which has just started lists a member that is down.
+//! The list reflects membership, not health: a list that shrank during an election would move all SDKs to one node.
+//! Each node reads its own address from its settings, and queries its peers for theirs. Peers also report the addresses
+//! that they know of other members, so that a freshly started node can list a member that is down.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -16,14 +16,16 @@ use crate::service::questions::Question;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Interval at which this node looks whether it must ask.
+/// Interval at which this node checks whether a query is due.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Interval of the questions while nothing changes. A node may have restarted with another address, too quickly to be missed.
+/// Query interval while nothing changes. A node may have restarted with a new address too quickly for the restart to be
+/// noticed.
 const ASK_EVERY: Duration = Duration::from_secs(30);
-/// A member that has just connected may still be starting. It is asked again for this time until it answers.
+/// A member that has just connected may still be starting. The query is retried for this long until the member
+/// responds.
 const INSIST_FOR: Duration = Duration::from_secs(5);
 
-/// What a node knows about the addresses for clients.
+/// The client-facing addresses known to this node.
 #[derive(Debug)]
 pub struct ServerList {
     /// `host:port` of this node; `None` if it has none, and then serves no list.
@@ -32,14 +34,14 @@ pub struct ServerList {
     others: Mutex<Vec<ClientAddress>>,
 }
 
-/// What a member has said about its address.
+/// The client-facing address that a member has reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::service) struct ClientAddress {
     node: u64,
-    /// A new node may get the id of a removed one.
+    /// A new node may reuse the ID of a removed one.
     incarnation: u64,
-    /// `None` if it has none.
+    /// `None` if the member has no client-facing address.
     address: Option<String>,
 }
 
@@ -58,7 +60,8 @@ impl ServerList {
         }
     }
 
-    /// Takes the answer of a member. What it says of itself replaces what was known; what it says of others only fills gaps.
+    /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
+    /// gaps.
     fn learn(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
         let mut known = self.others();
         known.retain(|old| others.iter().any(|member| old.is_of(member)));
@@ -81,7 +84,8 @@ impl ServerList {
 }
 
 impl Cluster {
-    /// `host:port` of each member whose address is known, sorted by id. `None` if this node has no address for clients.
+    /// `host:port` of each member whose address is known, sorted by ID. `None` if this node has no client-facing
+    /// address.
     ///
     /// # Errors
     /// The addresses of a majority are not known. SDKs then keep their list.
@@ -114,7 +118,7 @@ impl Cluster {
         known
     }
 
-    /// Asks members for their addresses when they connect, and from time to time. Ends with its task.
+    /// Queries members for their addresses when they connect, and periodically. Runs until its task is cancelled.
     pub async fn learn_client_addresses(&self) {
         if self.server_list.own.is_none() {
             return;

@@ -1,5 +1,5 @@
-//! When this node had no connection to another member. Each node keeps its own view, in memory: a node that is cut off
-//! finds all others silent, and one that has restarted knows nothing of the time before.
+//! Periods during which this node had no connection to another member. Each node keeps its own view, in memory: a
+//! partitioned node sees all others as unreachable, and a restart clears the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,24 +12,24 @@ use engine::clock;
 
 /// Interval of the checks.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// A silence that ends sooner is forgotten, ms. Nodes that start or join need a moment to connect.
+/// Shorter outages are discarded, in milliseconds. Nodes that start or join need a moment to connect.
 const KEPT_FROM_MS: i64 = 5_000;
-/// Maximum number of silences of one member. The oldest are forgotten.
+/// Maximum number of outages per member. The oldest are dropped.
 const KEPT_MAX: usize = 20;
 
-/// A time without a connection to a member.
+/// A period without a connection to a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Silence {
-    /// When it was noticed, ms since 1970.
+    /// Time at which the outage was detected, as Unix time in milliseconds.
     pub from_ms: i64,
-    /// When it ended, ms since 1970; `None` while it lasts.
+    /// End of the outage, as Unix time in milliseconds; `None` while it is ongoing.
     pub to_ms: Option<i64>,
-    /// True if the member was silent at the first check already, so that it may have been for longer.
+    /// True if the member was already unreachable at the first check, so the outage may have started earlier.
     pub may_be_older: bool,
 }
 
-/// The silences of the present members by their ids, oldest first. A member has an entry from its first check on.
+/// The outages of the current members by ID, oldest first. A member gets an entry at its first check.
 #[derive(Debug, Default)]
 pub(super) struct Silences(Mutex<BTreeMap<u64, Vec<Silence>>>);
 
@@ -68,7 +68,7 @@ impl Silences {
 }
 
 impl Cluster {
-    /// Checks regularly which members are silent; never returns.
+    /// Periodically checks which members are unreachable. Never returns.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.

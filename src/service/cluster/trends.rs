@@ -18,7 +18,7 @@ use engine::metrics::process;
 const EVERY: Duration = Duration::from_secs(10);
 /// Number of points for an hour.
 const HOUR: usize = 360;
-/// Number of points that are averaged for one point of the day.
+/// Number of 10-second points that are averaged into one point of the daily series.
 const TOGETHER: usize = 30;
 /// Number of points for a day.
 const DAY: usize = 288;
@@ -27,7 +27,7 @@ const DAY: usize = 288;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Point {
-    /// End of the interval, ms since 1970.
+    /// End of the interval, as Unix time in milliseconds.
     pub at_ms: i64,
     /// HTTP requests per second.
     pub http: f64,
@@ -39,15 +39,15 @@ pub struct Point {
     pub errors: f64,
     /// Changes of the replicated state per second.
     pub changes: f64,
-    /// Number of processors in use.
+    /// Number of CPU cores in use.
     pub cpu: f64,
     /// Number of clients connected over gRPC.
     pub clients: f64,
-    /// Resident memory, bytes.
+    /// Resident memory, in bytes.
     pub memory: f64,
 }
 
-/// Counters that never decrease.
+/// Monotonic counters.
 #[derive(Clone, Copy, Debug, Default)]
 struct Totals {
     http: u64,
@@ -66,7 +66,7 @@ pub struct Trends(Mutex<Kept>);
 struct Kept {
     hour: VecDeque<Point>,
     day: VecDeque<Point>,
-    /// Number of points since the last one for the day.
+    /// Number of points added since the last point of the daily series.
     since: usize,
 }
 
@@ -120,14 +120,14 @@ fn mean(points: &[Point]) -> Point {
 /// Points of a node.
 #[derive(Clone, Debug, Serialize)]
 pub struct OfNode {
-    /// Id of the node.
+    /// ID of the node.
     pub node: u64,
-    /// Points, oldest first; `None` if the node did not answer.
+    /// Points, oldest first; `None` if the node did not respond.
     pub points: Option<Vec<Point>>,
 }
 
 impl Cluster {
-    /// Adds points regularly; never returns.
+    /// Samples the load periodically. Never returns.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.

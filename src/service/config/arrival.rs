@@ -1,4 +1,4 @@
-//! Which clients listen to a config, and whether the newest version has reached them. Covers all nodes.
+//! Delivery status of a config across all nodes: which clients listen to it, and whether they have the latest version.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -9,23 +9,23 @@ use crate::service::clients::Clients;
 use crate::service::questions::Question;
 use domain::model::{ConfigKey, Md5};
 
-/// Maximum number of clients that a node lists. Those without the newest version come first.
+/// Maximum number of clients that a node lists. Clients with an outdated version come first.
 const LISTED_MAX: usize = 1_000;
 
-/// MD5s of all versions of a config, by the name of the variant. The formal version has an empty name.
+/// MD5s of all versions of a config, by gray name. The stable version has an empty name.
 type Newest = BTreeMap<String, String>;
 
-/// The clients that listen to a config.
+/// The listeners of a config and their delivery status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Arrival {
-    /// Number of clients that listen.
+    /// Number of listeners.
     pub listening: usize,
-    /// Number of them that have the newest version.
+    /// Number of listeners that have the latest version.
     pub current: usize,
-    /// Number of them that see a variant, and so not the text that the others get.
+    /// Number of listeners that receive a gray version instead of the stable one.
     pub on_variant: usize,
-    /// The clients, or some of them if there are too many.
+    /// The clients. The list is truncated if there are too many.
     pub clients: Vec<ListeningClient>,
 }
 
@@ -33,39 +33,39 @@ pub struct Arrival {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ListeningClient {
-    /// Whether it has the newest version of what it sees.
+    /// Whether the client has the latest content of the version that applies to it.
     pub is_current: bool,
     /// Address of the client.
     pub ip: String,
-    /// Id of its gRPC connection; empty for a long poll.
+    /// ID of the gRPC connection; empty for a long poll.
     pub id: String,
     /// MD5 of the version that it has; empty if it has none.
     pub md5: String,
-    /// Name of the variant that it sees; empty for the formal version.
+    /// Name of the gray version that the client sees; empty for the stable version.
     pub variant: String,
     /// Name and version of the SDK; empty for a long poll.
     pub agent: String,
     /// Name of the application; may be empty.
     pub app: String,
-    /// Time of the last message, ms since 1970; `None` for a long poll.
+    /// Time of the last message, as Unix time in milliseconds; `None` for a long poll.
     pub heard_ms: Option<i64>,
 }
 
-/// The answer for all nodes.
+/// The delivery status across all nodes.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ArrivalEverywhere {
-    /// MD5 of the formal version; empty if there is none.
+    /// MD5 of the stable version; empty if there is none.
     pub md5: String,
-    /// Ids of members that did not answer.
+    /// IDs of members that did not respond.
     pub silent: Vec<u64>,
-    /// The clients of all other nodes.
+    /// The clients of all nodes that responded.
     #[serde(flatten)]
     pub found: Arrival,
 }
 
 impl Arrival {
-    /// Adds what the clients of this node say about themselves.
+    /// Adds the details that the clients of this node report about themselves.
     pub(in crate::service) fn describe_clients(&mut self, clients: &Clients) {
         let ids: HashSet<&str> = self.clients.iter().map(|client| &*client.id).collect();
         let known = clients.some(&|id, _| ids.contains(id));
@@ -82,8 +82,8 @@ impl Arrival {
 }
 
 impl Listeners {
-    /// Clients of all nodes that listen to a config, with what they say about themselves. Lists the `first` of them;
-    /// those without the newest version come first.
+    /// The listeners of a config on all nodes, with their self-reported details. Lists at most `first` of them,
+    /// outdated ones first.
     pub async fn arrival(&self, key: &ConfigKey, first: usize, clients: &Clients) -> ArrivalEverywhere {
         let mut all = self.arrival_everywhere(key).await;
         all.found.clients.truncate(first);
@@ -91,8 +91,7 @@ impl Listeners {
         all
     }
 
-    /// Notifies the clients of all nodes that listen to a config and do not have the newest version. Returns their
-    /// number.
+    /// Notifies the listeners of a config on all nodes that do not have the latest version. Returns their number.
     pub async fn notify_late(&self, key: &ConfigKey) -> usize {
         let question = Question::NotifyLate {
             namespace: key.namespace().to_owned(),
@@ -103,7 +102,7 @@ impl Listeners {
         self.notify_late_here(key) + others.into_iter().sum::<usize>()
     }
 
-    /// The answer to [`Question::NotifyLate`].
+    /// Handles [`Question::NotifyLate`].
     pub(in crate::service) fn notify_late_here(&self, key: &ConfigKey) -> usize {
         let formal = self.state.get(key).map(|entry| entry.md5);
         let grays = self.state.grays(key);
@@ -147,7 +146,7 @@ impl Listeners {
         all
     }
 
-    /// The answer to [`Question::Arrival`].
+    /// Handles [`Question::Arrival`].
     pub(in crate::service) fn arrival_here(&self, key: &ConfigKey, newest: &Newest) -> Arrival {
         let grays = self.state.grays(key);
         let mut clients: Vec<_> = self

@@ -9,7 +9,7 @@ use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{Bug, has};
 use engine::push::ConfigWatcher;
 
-/// Length of the contents that [`Bug::ContentChanged`] leaves, bytes.
+/// Length to which [`Bug::ContentChanged`] truncates content, in bytes.
 const CONTENT_BYTES: usize = 150_000;
 
 /// Changes a publish request that has been validated ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],

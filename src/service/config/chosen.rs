@@ -1,4 +1,4 @@
-//! Configs that a request chooses by their ids.
+//! Configs that a request selects by ID.
 
 use super::Configs;
 use crate::service::access::Rights;
@@ -8,10 +8,11 @@ use domain::model::{NamespaceId, validate};
 use engine::error::{Error, Result};
 
 impl Configs {
-    /// The ids without those of other namespaces; a blank namespace means all. Checks the permission for each config.
+    /// Filters out the IDs that belong to other namespaces; a blank namespace means all. Checks the permission for each
+    /// config.
     ///
     /// # Errors
-    /// The caller lacks one, or the namespace is invalid.
+    /// The caller is missing a permission, or the namespace is invalid.
     pub fn chosen(
         &self,
         rights: &Rights,
@@ -41,7 +42,7 @@ impl Configs {
             kept.push(*id);
         }
         if !found && namespace.is_some() {
-            // Otherwise everyone with a login could find out which ids a namespace has.
+            // Otherwise any authenticated user could find out which IDs a namespace has.
             rights.visible(Kind::Config, namespace.as_ref())?;
         }
         Ok(kept)

@@ -16,23 +16,24 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const LINE_MAX: usize = 160;
 
-/// Results are thinned out when there are twice as many as this, or as the page and those before it hold.
+/// Results are pruned when there are more than twice as many as this, or as the requested page and those before it
+/// contain.
 const KEPT_MIN: usize = 64;
 
-/// Search criteria. Empty texts match all configs.
+/// Search criteria. Empty strings match all configs.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// Part of the data id, the group or the application.
+    /// Substring of the Data ID, the group or the application.
     pub name: SearchText,
-    /// Part of the content.
+    /// Substring of the content.
     pub content: SearchText,
-    /// The complete group.
+    /// Exact group name.
     pub group: String,
     /// One of the tags.
     pub tag: String,
-    /// Names of types, of which the config must have one; empty for no condition.
+    /// Config types to include; empty for all.
     pub kinds: Vec<String>,
-    /// Whether the configs that store MCP servers and agents are left out.
+    /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
     /// Order of the results.
     pub order: Order,
@@ -41,10 +42,10 @@ pub struct Search {
 /// Order of search results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// Last changed first.
+    /// Most recently changed first.
     #[default]
     Changed,
-    /// By namespace, group and data id.
+    /// By namespace, group and Data ID.
     Name,
 }
 
@@ -66,11 +67,11 @@ pub struct Hit {
     pub user: String,
     /// The first line that contains the search text.
     pub line: Option<Line>,
-    /// Number of variants that only some clients see.
+    /// Number of gray versions.
     pub variants: usize,
 }
 
-/// A line of a text, or the part of a long one around a match.
+/// A line of content, or the part of a long line around a match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Line {
     number: usize,
@@ -116,7 +117,7 @@ impl Configs {
                 }
                 total += 1;
                 found.push(entry);
-                // Configs that cannot be on the page are dropped early, while the processor has them cached.
+                // Configs that cannot be on the page are dropped early, while they are still in the CPU cache.
                 if found.len() / 2 > wanted.max(KEPT_MIN) {
                     found.select_nth_unstable_by(wanted, order);
                     found.truncate(wanted);
@@ -149,7 +150,7 @@ fn line_with(content: &[u8], looked_for: &SearchText) -> Option<Line> {
         before.matches('\n').count(),
         content.get(begin..)?.lines().next()?,
     );
-    // Of a long line, only the part around the match is shown.
+    // For a long line, only the part around the match is shown.
     let at = found - begin;
     let from = line.floor_char_boundary(at.saturating_sub(LINE_MAX / 2));
     let cut: String = line.get(from..)?.chars().take(LINE_MAX).collect();

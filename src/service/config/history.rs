@@ -26,7 +26,7 @@ impl Histories {
         self.state.history(key, page).map_err(unreadable)
     }
 
-    /// The history row before the one with this id; `None` if either does not exist.
+    /// The history row before the one with this ID; `None` if either does not exist.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -51,7 +51,7 @@ impl Histories {
         Ok(None)
     }
 
-    /// A history row of a config by id. Reads the tables.
+    /// A history row of a config by ID. Reads the tables.
     ///
     /// # Errors
     /// The tables cannot be read.

@@ -1,7 +1,7 @@
 //! Long polling for changes of configs, as in Nacos 1.
 //!
 //! # Why this order
-//! 1. *The present `Moment` is taken first.* Everything that the client has seen is older.
+//! 1. *The current `Moment` is taken first.* Everything that the client has seen is older.
 //! 2. *Then the client is registered, and only then are its MD5s compared.* In the other order, a change between the
 //!    two steps would be found by neither, and the client would wait although it has an old config
 //!    (nacos-protocol.md, "When something fails").
@@ -13,13 +13,13 @@
 //!    node B   lags behind and has version 2; if it reported a change, the client would read version 2
 //!    ```
 //!
-//!    The same holds for a change that arrives while the poll is waiting: a node that lags may apply version 2 next.
-//!    After one successful round, everything that this node applies is newer than what the client has. Further changes
-//!    during the same poll need no round.
-//! 4. *Without a leader no change is reported.* The round waits for a leader as long as the poll lasts. Then the answer
-//!    is an error, which makes the client ask another node.
-//! 5. *Configs that the client may not read are left out.* Otherwise it would read them, be refused, and poll again at
-//!    once. The others are served.
+//!    The same applies to a change that arrives while the poll is waiting: a lagging node may apply version 2 next.
+//!    After one successful round, everything that this node applies is newer than the client's version, so later
+//!    changes during the same poll need no round.
+//! 4. *Without a leader no change is reported.* The round waits for a leader for the duration of the poll. The response
+//!    is then an error, which makes the client try another node.
+//! 5. *Configs that the client may not read are omitted.* Otherwise it would read them, be denied, and poll again
+//!    immediately. The other configs are served.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,14 +43,14 @@ use engine::shutdown::Shutdown;
 /// Maximum number of configs in a request.
 pub const LISTENED_MAX: usize = 10_000;
 
-/// Delay before the error of an overloaded server, ms. It is random, because many clients ask again at once after an
-/// error.
+/// Delay before an overloaded server returns its error, in milliseconds. It is jittered, because many clients retry
+/// immediately after an error.
 const REFUSAL_AFTER_MS: std::ops::Range<u64> = 1_000..3_000;
 
-/// Interval at which a poll checks whether the client has got the permission for a changed config.
+/// Interval at which a poll checks whether the client has been granted permission for a changed config.
 const RIGHTS_EVERY: Duration = Duration::from_secs(1);
 
-/// Returns whether the client may read a config at present.
+/// Returns whether the client may currently read a config.
 pub type MayRead<'a> = &'a (dyn Fn(&ConfigKey) -> bool + Send + Sync);
 
 /// The configs that a client listens to.
@@ -58,9 +58,9 @@ pub type MayRead<'a> = &'a (dyn Fn(&ConfigKey) -> bool + Send + Sync);
 pub struct Listen {
     /// The configs, in the order of the request.
     pub entries: Vec<Listened>,
-    /// Address of the client. It decides which beta variant the client sees.
+    /// Address of the client, which determines the beta version that it sees.
     pub ip: String,
-    /// Tag of the client. It decides which tag variant the client sees.
+    /// Tag of the client, which determines the tag version that it sees.
     pub tag: Option<String>,
 }
 
@@ -75,10 +75,10 @@ pub struct Listened {
     pub spelling: Spelling,
 }
 
-/// A client's spelling of a namespace. The client uses it as a key of its own cache, so answers must repeat it.
+/// A client's spelling of a namespace. The client uses it as a cache key, so responses must echo it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Spelling {
-    /// The client has named no namespace; this means the default one.
+    /// The client sent no namespace, which means the default one.
     Absent,
     /// The same as the server's.
     Same,
@@ -101,7 +101,7 @@ impl Listened {
         Ok(Listened { key, seen, spelling })
     }
 
-    /// The namespace in the client's spelling; `None` if it has named none.
+    /// The namespace in the client's spelling; `None` if it sent none.
     pub fn namespace(&self) -> Option<&str> {
         match &self.spelling {
             Spelling::Absent => None,
@@ -111,7 +111,7 @@ impl Listened {
 }
 
 impl Spelling {
-    /// The namespace of this key in this spelling; empty if the client has named none.
+    /// The namespace of this key in this spelling; empty if the client sent none.
     pub fn as_sent<'a>(&'a self, key: &'a ConfigKey) -> &'a str {
         match self {
             Spelling::Absent => "",
@@ -127,8 +127,8 @@ impl Configs {
     ///
     /// # Errors
     /// `Unavailable`: a config differs, and there is no leader to confirm that this node has the newer version.
-    /// `Overloaded`: there are too many watches. This error is delayed so that the client does not ask again at once.
-    /// `Denied`: the client may read none of the configs any more.
+    /// `Overloaded`: there are too many watches; this error is delayed so that the client does not retry immediately.
+    /// `Denied`: the client may no longer read any of the configs.
     ///
     /// # Cancel safety
     /// Dropping the future removes the client's watches.
@@ -150,13 +150,13 @@ impl Configs {
 
 /// The state that clients are compared with. There are two implementations: the server, and a scripted one for tests.
 pub(in crate::service) trait Truth: Sync {
-    /// MD5 of the version that this client sees on this node at present.
+    /// MD5 of the version that this client currently sees on this node.
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
 
-    /// The present moment.
+    /// The current moment.
     fn moment(&self) -> Moment;
 
-    /// Waits until this node has everything that any node could show at that moment.
+    /// Waits until this node has applied everything that any node could have served at that moment.
     fn caught_up(
         &self,
         since: Moment,
@@ -231,7 +231,7 @@ async fn wait(
                 caught_up = truth.caught_up(asked, deadline) => caught_up?,
             }
             is_fresh = true;
-            // Changes that were applied in the meantime are included. Their marks will then find no difference.
+            // Changes that were applied in the meantime are included. Their pending marks will then find no difference.
             found = differing(truth, &listen, &Which::All, may_read)?;
         }
         if !found.readable.is_empty() {
@@ -260,9 +260,9 @@ async fn wait(
 /// Positions of the entries that differ from what the client has. The slots of a poll are equal to these positions.
 #[derive(Debug, Default)]
 struct Differing {
-    /// Those that the client may read.
+    /// Entries that the client may read.
     readable: Vec<usize>,
-    /// The others.
+    /// Entries that the client may not read.
     withheld: Vec<Slot>,
 }
 

@@ -1,5 +1,5 @@
-//! Lists which clients listen to which configs on all nodes, for operators. Nodes that do not answer in time are left
-//! out.
+//! Lists which clients listen to which configs on all nodes, for operators. Nodes that do not respond in time are
+//! omitted.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Reader;
 use engine::push::ConfigPush;
 
-/// Maximum size of an answer to another node, in bytes as counted by [`cost_bytes`]. Further configs are left out. It
-/// is enough for 30,000 configs with names of ordinary length, more than an operator reads.
+/// Maximum size of a response to a peer, in bytes as counted by [`cost_bytes`]. Additional configs are omitted. This is
+/// enough for 30,000 configs with names of typical length, more than an operator will read.
 const ANSWER_BYTES_MAX: usize = 6 << 20;
 
-/// Clients that listen to a config: for each address the MD5 of its version, or an empty text if it has none.
+/// The listeners of a config: for each address the MD5 of its version, or an empty string if it has none.
 type Addresses = BTreeMap<String, String>;
 
 /// A config that a client listens to, as sent between nodes.
@@ -77,13 +77,13 @@ impl Listeners {
         all
     }
 
-    /// The answer to [`Question::Listeners`].
+    /// Handles [`Question::Listeners`].
     pub(in crate::service) fn answer_listeners(&self, key: &ConfigKey) -> Addresses {
         let all = self.listeners_of(key).into_iter();
         all.map(|(ip, seen)| (ip, seen.md5_text())).collect()
     }
 
-    /// The answer to [`Question::Listened`].
+    /// Handles [`Question::Listened`].
     pub(in crate::service) fn answer_listened(&self, ip: &str) -> Vec<Listened> {
         let mut bytes = 0;
         let all = self.listened_from(ip).into_iter();

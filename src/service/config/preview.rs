@@ -1,4 +1,4 @@
-//! Previews before a change: the differences between two namespaces, the clients that would see a variant, and the
+//! Previews before a change: the diff between two namespaces, the clients that would see a gray version, and the
 //! deleted configs that can be restored.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use domain::config::{Entry, GrayRule, History, LABEL_PRIORITY, Query, RULE_VERSI
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 
-/// Maximum number of addresses that are returned of the clients that would see a variant.
+/// Maximum number of addresses returned for the clients that would see a gray version.
 const NAMED_MAX: usize = 20;
 
 /// A config that differs between two namespaces.
@@ -25,11 +25,11 @@ pub struct Difference {
     pub to: Option<Arc<Entry>>,
 }
 
-/// The clients that listen to a config, and those of them that would see a variant.
+/// The listeners of a config, and those of them that would see a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Reach {
-    /// Number of clients that listen.
+    /// Number of listeners.
     pub listening: usize,
     /// Number of clients that match the rule.
     pub reached: usize,
@@ -38,7 +38,7 @@ pub struct Reach {
 }
 
 impl Configs {
-    /// Configs that differ between two namespaces, sorted by group and data id, and the number of equal ones.
+    /// Configs that differ between two namespaces, sorted by group and Data ID, and the number of identical ones.
     pub fn compare(
         &self,
         from: &NamespaceId,
@@ -95,7 +95,7 @@ impl Configs {
 }
 
 impl Listeners {
-    /// Clients of all nodes that listen to a config and would see a variant.
+    /// The listeners of a config on all nodes that would see a gray version.
     ///
     /// # Errors
     /// The rule is invalid.
@@ -120,7 +120,7 @@ impl Listeners {
         Ok(all)
     }
 
-    /// The answer to [`Question::Reach`].
+    /// Handles [`Question::Reach`].
     pub(in crate::service) fn reach_here(
         &self,
         key: &ConfigKey,

@@ -1,4 +1,4 @@
-//! Publish requests as clients send them, and the checks that need nothing else.
+//! Publish requests as clients send them, and their stateless validation.
 
 use std::borrow::Cow;
 
@@ -64,13 +64,13 @@ pub struct NewConfig<'a> {
     pub name: Name<'a>,
     /// Content of the config.
     pub content: Option<Cow<'a, str>>,
-    /// Publishes a variant for clients with this tag.
+    /// Publishes a gray version for clients with this tag.
     pub tag: Option<&'a str>,
-    /// Publishes a beta variant for these addresses; takes precedence over `tag`.
+    /// Publishes a beta version for these addresses; takes precedence over `tag`.
     pub beta_ips: Option<&'a str>,
-    /// Publishes a variant with a name and a rule; takes precedence over both.
+    /// Publishes a gray version with a name and a rule; takes precedence over both.
     pub gray: Option<NewGray<'a>>,
-    /// MD5 that the stored content must have, if there is one. A text that is not an MD5 matches no stored content.
+    /// MD5 that the stored content must have, if there is one. A value that is not an MD5 matches no stored content.
     pub cas_md5: Option<&'a str>,
     /// Name of the application; `None` keeps the stored one.
     pub app_name: Option<&'a str>,
@@ -92,7 +92,8 @@ pub struct NewConfig<'a> {
     pub source_user: Option<&'a str>,
     /// Reason for the change, stored in the history.
     pub message: Option<&'a str>,
-    /// Whether the attributes were read from a config, so that they may be longer than those that a person gives.
+    /// Whether the attributes were copied from a config, in which case they may exceed the length limits for user
+    /// input.
     pub is_copy: bool,
 }
 
@@ -156,18 +157,18 @@ impl<'a> NewConfig<'a> {
     }
 }
 
-/// A variant as sent by a client.
+/// A gray version as sent by a client.
 #[derive(Clone, Copy, Debug)]
 pub struct NewGray<'a> {
-    /// Name of the variant, unique within the config.
+    /// Name of the gray version, unique within the config.
     pub name: &'a str,
     /// `beta`, `tag`, `label` or `tagv2`.
     pub kind: &'a str,
-    /// Version of the rule's format, for `tagv2`. The other kinds have one.
+    /// Version of the rule format, for `tagv2`. The other kinds have only one version.
     pub version: &'a str,
-    /// Rule that decides which clients see the variant; its format depends on the kind.
+    /// Rule that determines which clients see the gray version; its format depends on the kind.
     pub expression: &'a str,
-    /// If several variants match a client, it sees the one with the highest priority.
+    /// If several gray versions match a client, it sees the one with the highest priority.
     pub priority: i32,
 }
 

@@ -1,4 +1,5 @@
-//! The configs of several namespaces side by side, for companies whose namespaces are stages such as test and production.
+//! Compares the configs of several namespaces side by side, for namespaces that represent environments such as test and
+//! production.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -10,35 +11,35 @@ use domain::ai::owner::is_storage;
 use domain::config::{Entry, Query};
 use domain::model::{NamespaceId, Page, PageRequest};
 
-/// Maximum number of namespaces that are compared at once; a wider table cannot be read.
+/// Maximum number of namespaces in one comparison; a wider table would be unreadable.
 pub const STAGES_MAX: usize = 12;
 
-/// How the texts of a config compare over the namespaces.
+/// How the content of a config compares across the namespaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// Every namespace has the same text.
+    /// Every namespace has the same content.
     Same,
-    /// It has different texts, and no namespace is known to lack it.
+    /// The content differs, and the config is not known to be missing from any namespace.
     Differs,
-    /// A namespace does not have it.
+    /// The config is missing from a namespace.
     Missing,
-    /// One of the two before. Only for choosing configs.
+    /// Either `Differs` or `Missing`. Only used as a filter.
     Unequal,
-    /// The client may not read it in every namespace. The others have the same text.
+    /// The client may not read the config in some namespaces. The readable ones have the same content.
     Unknown,
 }
 
-/// A config in all namespaces.
+/// One config across all compared namespaces.
 #[derive(Clone, Debug)]
 pub struct StagesOfConfig {
     /// In the order of the namespaces; `None` where it does not exist, or the client may not read it.
     pub cells: Vec<Option<Arc<Entry>>>,
-    /// Positions of the namespaces in which the client may not read it. Whether it exists there has no effect on this.
+    /// Positions of the namespaces in which the client may not read the config, regardless of whether it exists there.
     pub unreadable: Vec<usize>,
 }
 
 impl StagesOfConfig {
-    /// Compares the texts.
+    /// Compares the contents.
     pub fn agreement(&self) -> Agreement {
         let empty = self.cells.iter().filter(|cell| cell.is_none()).count();
         if empty > self.unreadable.len() {
@@ -52,7 +53,7 @@ impl StagesOfConfig {
         }
     }
 
-    /// Whether the namespaces that have it have different texts.
+    /// Whether the content differs between the namespaces that have the config.
     pub fn differs(&self) -> bool {
         let mut texts = self.cells.iter().flatten().map(|entry| entry.md5);
         let first = texts.next();
@@ -65,29 +66,29 @@ impl StagesOfConfig {
     }
 }
 
-/// Which configs are wanted.
+/// Filter for the comparison.
 #[derive(Clone, Debug)]
 pub struct StagesWanted {
-    /// Part of the data id or the group.
+    /// Substring of the Data ID or the group.
     pub name: SearchText,
-    /// Only those that compare like this; `None` for all.
+    /// Include only configs with this result; `None` for all.
     pub agreement: Option<Agreement>,
-    /// Whether a config that is missing somewhere also counts as different, if its other texts are.
+    /// Whether a config that is missing from a namespace also counts as different if its remaining contents differ.
     pub is_overlapping: bool,
-    /// Whether the configs that store MCP servers and agents are left out.
+    /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
 }
 
-/// A page of configs, and what was counted over all pages.
+/// A page of configs, with totals over all pages.
 #[derive(Clone, Debug)]
 pub struct Stages {
-    /// The configs, by group and data id.
+    /// The configs, sorted by group and Data ID.
     pub page: Page<StagesOfConfig>,
     /// Number of configs that are the same everywhere.
     pub same: usize,
-    /// Number of configs with different texts.
+    /// Number of configs whose content differs.
     pub differing: usize,
-    /// Number of configs that a namespace lacks.
+    /// Number of configs that are missing from a namespace.
     pub missing: usize,
     /// Number of configs that differ or are missing.
     pub unequal: usize,

@@ -1,9 +1,8 @@
-//! Export, import and copying of many configs.
+//! Bulk export, import and cloning of configs.
 //!
-//! Imported configs are releases of one step each, which share one id. As a proposal, they are one
-//! release. A config that must not be overwritten is published on the condition that none exists
-//! (`Expectation::Md5` with an MD5 that no content has). A config that a client publishes at the same time is therefore
-//! never lost.
+//! Each imported config is a single-step release, and all of them share one release ID. As a proposal, they form one
+//! release. A config that must not be overwritten is published on the condition that none exists (`Expectation::Md5`
+//! with an MD5 that no content has), so a config that a client publishes concurrently is never lost.
 
 use std::collections::{BTreeSet, HashSet};
 use std::io::{self, Write};
@@ -24,13 +23,13 @@ use domain::kinds::Copier;
 use domain::model::{ConfigKey, NamespaceId, new_names};
 use engine::error::{Error, Result};
 
-/// Number of configs that are written at the same time.
+/// Number of configs that are written concurrently.
 const AT_ONCE: usize = 64;
 
 /// How existing configs are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Policy {
-    /// The first existing config ends the import. Neither it nor any after it is written.
+    /// The import aborts at the first existing config. Neither that config nor any later one is written.
     Abort,
     /// Existing configs are not changed.
     Skip,
@@ -57,14 +56,14 @@ pub struct Target {
     pub namespace: NamespaceId,
     /// How existing configs are treated.
     pub policy: Policy,
-    /// Who asks, and for which route.
+    /// The caller and its release routing.
     pub caller: Caller,
     /// Author, for callers without a login.
     pub source_user: String,
 }
 
 impl Target {
-    /// Id of the release, once a config is written.
+    /// ID of the release, once a config has been written.
     pub async fn release(&self) -> Option<u64> {
         self.caller.routing.series.as_ref()?.id().await
     }
@@ -74,7 +73,7 @@ impl Target {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ImportItem {
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: String,
     /// Group of the config.
     pub group: String,
@@ -88,7 +87,7 @@ pub struct ImportItem {
 pub struct Transferred {
     /// Number of configs that were written or, in a dry run, would be.
     pub written: usize,
-    /// Configs that were skipped because they exist, or because the import had ended before them.
+    /// Configs that were skipped because they exist, or because the import aborted before them.
     pub skipped: Vec<ImportItem>,
     /// Configs that could not be written.
     pub failed: Vec<ImportItem>,
@@ -96,13 +95,13 @@ pub struct Transferred {
     pub unrecognized: Vec<String>,
     /// In a dry run, the configs that would be written.
     pub planned: Vec<ImportItem>,
-    /// Configs that were written, or would be, although their text has a syntax error.
+    /// Configs that were written, or would be, although their content has a syntax error.
     pub warned: Vec<ImportItem>,
-    /// The proposal that the configs have become, if the caller asks for one.
+    /// The proposal that contains the configs, if the caller requested one.
     pub released: Released,
-    /// What else the namespaces of cloned configs have, each with the reason why it is not copied.
+    /// Other resources in the source namespaces, each with the reason why it is not copied.
     pub not_copied: Vec<String>,
-    /// The steps of that proposal, until all are known.
+    /// The steps of the proposal, while they are being collected.
     proposed: Release,
 }
 
@@ -111,10 +110,10 @@ type Item = (About, String);
 
 /// Result for one config.
 enum Came {
-    /// With a warning about the text.
+    /// Written, with an optional syntax warning.
     Written(Option<String>),
     Planned(&'static str, Option<String>),
-    /// It will be a step of the proposal.
+    /// Will become a step of the proposal.
     Proposed(Publication, Expected),
     Exists,
     Refused(String),
@@ -132,10 +131,10 @@ impl Configs {
         writer.finish()
     }
 
-    /// Checks that a file can hold the configs with these ids.
+    /// Checks that the configs with these IDs can be exported to one file.
     ///
     /// # Errors
-    /// Two of them have the same name in different namespaces, for which the format has no place.
+    /// Two of them have the same name in different namespaces, which the format cannot represent.
     pub fn check_exported(&self, ids: &[ConfigId]) -> Result<()> {
         let mut names = HashSet::new();
         for entry in ids.iter().filter_map(|id| self.state.by_id(*id)) {
@@ -150,7 +149,7 @@ impl Configs {
         Ok(())
     }
 
-    /// Writes the configs with these ids to a file. Unknown ids are ignored.
+    /// Writes the configs with these IDs to a file. Unknown IDs are ignored.
     ///
     /// # Errors
     /// As [`Configs::export`].
@@ -165,7 +164,7 @@ impl Configs {
     /// Publishes the configs of a file.
     ///
     /// # Errors
-    /// The namespace does not exist. Errors of single configs are part of the result.
+    /// The namespace does not exist. Errors for individual configs are part of the result.
     pub async fn import(&self, archive: Archive, target: &Target) -> Result<Transferred> {
         self.namespaces.get(target.namespace.as_public_str())?;
         let configs = archive.configs();
@@ -194,7 +193,7 @@ impl Configs {
         self.finish(result, target).await
     }
 
-    /// Copies configs to a namespace. Each can get another group and data id there.
+    /// Copies configs to a namespace, optionally with a different group and Data ID.
     ///
     /// # Errors
     /// As [`Configs::import`].
@@ -259,7 +258,7 @@ impl Configs {
             .map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Opens the proposal, if the caller asks for one.
+    /// Opens the proposal, if the caller requested one.
     async fn finish(&self, mut result: Transferred, target: &Target) -> Result<Transferred> {
         let (caller, proposed) = (&target.caller, std::mem::take(&mut result.proposed));
         result.released = self.releases.make(caller, proposed).await?;
@@ -364,7 +363,8 @@ impl Configs {
     }
 }
 
-/// Adds a config to a file. One whose name stands for a folder is left out: unpacked, it would lie outside of the others.
+/// Adds a config to an archive. A config whose name denotes a directory is skipped, because it would be extracted
+/// outside the target directory.
 fn add(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
     let is_folder = [entry.key.group(), entry.key.data_id()].map(new_names::is_folder);
     if is_folder.contains(&true) {

@@ -1,4 +1,4 @@
-//! Plans the release that takes back another one: its texts, attributes, variants and removals.
+//! Plans the release that reverts another one: its contents, attributes, gray versions and removals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -19,14 +19,14 @@ use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
 
-/// Maximum time between releases with the same reason and author that count as one, ms. Scripts publish one config after the
-/// other.
+/// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
+/// publish configs one at a time.
 const PAUSE_MS: i64 = 2_000;
 
-/// Changes with one reason, by log index: the id of the release, its time and its author.
+/// Changes with the same reason, by log index: the release ID, its time and its author.
 pub(in crate::service) type Uses = BTreeMap<u64, (u64, i64, String)>;
 
-/// A version of a config that the release has changed, or a prompt or a skill.
+/// A config version, prompt or skill that the release changed.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TakenBack {
@@ -34,7 +34,7 @@ pub struct TakenBack {
     /// Group of the config, or `prompt` or `skill`.
     pub(in crate::service) group_name: String,
     pub(in crate::service) data_id: String,
-    /// Empty for the version that all other clients get.
+    /// Empty for the stable version.
     pub(in crate::service) gray_name: String,
     /// Whether it is a prompt or a skill.
     pub(in crate::service) is_resource: bool,
@@ -48,15 +48,16 @@ pub(in crate::service) enum Effect {
     Create,
     Change,
     Remove,
-    /// It was changed since the release, and stays as it is.
+    /// Left unchanged, because it was modified after the release.
     Keep,
-    /// Nothing is kept that could bring it back: a deleted version of a prompt or a skill, its draft, labels or settings.
+    /// Cannot be reverted, because no history is kept: a deleted version of a prompt or a skill, its draft, labels or
+    /// settings.
     Final,
 }
 
 /// The changes that a release has made to one version of a config.
 struct Changed {
-    /// The first one. It has the text before the release, unless it has created the version.
+    /// The first change. It contains the content before the release, unless it created the version.
     first: Option<History>,
     /// The change of another release that follows the row that is read next.
     next: Option<History>,
@@ -67,7 +68,7 @@ struct Changed {
 }
 
 impl Configs {
-    /// The release that takes back what these have done to configs, in one namespace or in all. Blocks.
+    /// The release that reverts the config changes of these releases, in one namespace or in all. Blocks the thread.
     pub(in crate::service) fn plan_undo(
         &self,
         caller: &Caller,
@@ -87,7 +88,7 @@ impl Configs {
                 Release::of_ai(namespace, name)
             });
         let mut changes = Vec::new();
-        // The configs of an MCP server or an agent refer to each other, so none of them goes back without the others.
+        // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
         let is_of_ai = |key: &ConfigKey| StoredKind::is_of_ai(key.group());
         let keeps_ai = all
             .iter()
@@ -115,7 +116,8 @@ impl Configs {
         Ok((release, changes))
     }
 
-    /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows to take them back.
+    /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows reverting
+    /// them.
     fn subject_of<'a>(
         &self,
         caller: &Caller,
@@ -140,7 +142,7 @@ impl Configs {
         })
     }
 
-    /// Whether the caller has a permission for each service of others that the restored version of an MCP server refers to.
+    /// Whether the caller has permission for each foreign service that the restored version of an MCP server refers to.
     fn may_refer(&self, caller: &Caller, change: &History, name: &str) -> bool {
         let is_restored = change.key.group() == mcp::SERVERS && change.operation != Operation::Insert;
         let server = is_restored.then(|| serde_json::from_slice::<Object>(&change.content).ok());
@@ -157,8 +159,8 @@ impl Configs {
         })
     }
 
-    /// The releases that had this reason when it was last used for a change. Those that the caller may revert are preferred:
-    /// several teams may use one reason. `times` has the releases of prompts and skills.
+    /// The most recent releases with this reason. Those that the caller may revert are preferred, because several teams
+    /// may use the same reason. `times` contains the releases of prompts and skills.
     pub(in crate::service) fn last_with_reason(
         &self,
         caller: &Caller,
@@ -205,7 +207,7 @@ impl Configs {
         Ok(ids)
     }
 
-    /// The versions that were changed since the releases began, by config and name of the variant.
+    /// The versions that were changed since the releases began, by config and gray name.
     fn changed_by(
         &self,
         namespace: Option<&NamespaceId>,
@@ -225,7 +227,7 @@ impl Configs {
             });
             if ids.contains(&row.release) {
                 if let Some(next) = changed.next.take() {
-                    // Later changes do not count if they were taken back.
+                    // Later changes are ignored if they were reverted.
                     changed.is_superseded = changed.first.is_some() || !self.is_as_before(&next);
                 }
                 changed.first = Some(row);
@@ -238,7 +240,7 @@ impl Configs {
         Ok(found)
     }
 
-    /// Whether a row records a publish of what was there already. `next` is the following row of its version, if there is one.
+    /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
     fn is_repetition(&self, row: &History, next: Option<&History>) -> bool {
         let is_same = |next: &History| {
             (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
@@ -246,7 +248,7 @@ impl Configs {
         row.operation == Operation::Update && next.map_or_else(|| self.is_as_before(row), is_same)
     }
 
-    /// Whether a version is now what it was before this change.
+    /// Whether a version is currently the same as before this change.
     fn is_as_before(&self, change: &History) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
         let is_same = match &change.variant {
@@ -265,7 +267,8 @@ impl Configs {
         }
     }
 
-    /// The steps expect the texts that were there after the history was read. Those must be the texts that the history told of.
+    /// The steps expect the contents that were read after the history. Checks that these are the contents that the
+    /// history recorded.
     fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
         let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
         if newest.items.first().is_some_and(|row| row.id == seen) {
@@ -279,7 +282,7 @@ impl Configs {
         )))
     }
 
-    /// Adds the step that restores what was there before this change.
+    /// Adds the step that restores the state before this change.
     fn take_back(&self, caller: &Caller, change: &History, release: &mut Release) -> Result<Effect> {
         let key = &change.key;
         let now = match &change.variant {

@@ -1,27 +1,28 @@
 //! Notifications about changes of configs over a gRPC connection, as in Nacos 2.
 //!
-//! A client sends *listen requests*. Each names configs, with the MD5 of the content that the client has. The answer
-//! names those that differ on this node. Later changes are reported by *notifications*. A notification only names the
-//! config, and the client then reads it.
+//! A client sends *listen requests*. Each lists configs, with the MD5 of the content that the client has. The response
+//! lists those that differ on this node. Later changes are reported by *notifications*. A notification only names the
+//! config, which the client then reads.
 //!
 //! # Rules, and their reasons
 //! 1. *Each config is first registered and then compared.* So a change between the two steps is not lost: it is in the
-//!    answer or causes a notification.
+//!    response or causes a notification.
 //! 2. *Before this node reports a change, it makes sure that it is up to date* by a ReadIndex (`freshness`). Otherwise
 //!    the client could read an older version than it has. The ReadIndex is omitted if the client cannot know more than
 //!    this node: the config is not new on the connection, and its MD5 is the one that the client reported last or the
 //!    current one of this node. So it is needed after reconnects, not at every change. Without a leader it fails, and
 //!    the change is reported later.
-//! 3. *A notification is sent after the change is visible on this node*, because the client reads the config at once.
+//! 3. *A notification is sent after the change is visible on this node*, because the client reads the config
+//!    immediately.
 //! 4. *After a notification, the client's version is unknown until its next listen request*, which the Go and Python
 //!    SDKs send only seconds later. Suppose a client has reported A, and the config changes to B and back to A. The
 //!    client is notified of both changes, because it may have read B.
-//! 5. *No notification is sent during a listen request and for a moment after its answer.* SDKs would forget it. When
-//!    the answer arrives, the Go SDK (2.3.5) marks all configs of the request as up to date, and does not compare them
-//!    for minutes. The Python SDK (2.0, 3.2) does so with a config that it reads because of the answer.
-//! 6. *A client that was notified but has not looked is reminded* a few times ([`Reminders`]), because the Go SDK may
-//!    need longer for a large answer than notifications are held back. A client looks by listening to the config again,
-//!    as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
+//! 5. *No notification is sent during a listen request or shortly after its response.* SDKs would lose it. When the
+//!    response arrives, the Go SDK (2.3.5) marks all configs of the request as up to date, and does not compare them
+//!    for minutes. The Python SDK (2.0, 3.2) does the same for a config that it reads because of the response.
+//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`Reminders`]), because the Go SDK
+//!    may take longer to process a large response than notifications are held back. A client refreshes by listening to
+//!    the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
 //!    every change in its namespace (`silent`).
 
@@ -58,24 +59,24 @@ pub use silent::Who;
 /// a single one.
 pub const WATCHED_MAX: usize = 100_000;
 
-/// Time limit for a listen request that needs a leader. SDKs wait 3 s for the answer.
+/// Timeout for a listen request that needs a leader. SDKs wait 3 s for the response.
 const LISTEN_WITHIN: Duration = Duration::from_millis(2_500);
 
-/// Time limit for a ReadIndex for notifications. It is then repeated; a shorter limit would only cause more warnings in
-/// the log.
+/// Timeout for the ReadIndex that precedes notifications, after which it is retried. A shorter timeout would only cause
+/// more warnings in the log.
 const PROOF_WITHIN: Duration = Duration::from_secs(10);
 
-/// Pause after a ReadIndex that failed at once.
+/// Backoff after a ReadIndex that failed immediately.
 const PROOF_REST: Duration = Duration::from_millis(100);
 
-/// Pause between the end of a listen request and the next notification. The answer must arrive first, and the client
+/// Delay between the end of a listen request and the next notification. The response must arrive first, and the client
 /// then reads the configs listed in it.
 const AFTER_ANSWER: Duration = Duration::from_millis(20);
 
-/// Maximum time for which notifications are held back, even if the client sends listen requests all the time.
+/// Maximum time for which notifications are held back, even if the client sends listen requests continuously.
 const HELD_MAX: Duration = Duration::from_secs(3);
 
-/// Number of configs that are registered or compared before other tasks of the thread may run; this takes about 100 µs.
+/// Number of configs that are registered or compared before the task yields; this takes about 100 µs.
 const KEYS_PER_TURN: usize = 256;
 
 /// The configs that a connection listens to.
@@ -84,7 +85,7 @@ pub struct ConfigWatch {
     watcher: Arc<ConfigWatcher>,
     inner: Mutex<Inner>,
     listens: watch::Sender<Listens>,
-    /// True if the client ignores the answer to a listen request for a single config.
+    /// True if the client ignores the response to a listen request for a single config.
     looks_away: bool,
     /// Set if the client may listen to configs that it has not reported yet.
     silence: Option<Silence>,
@@ -113,26 +114,26 @@ impl Drop for Listening<'_> {
 #[derive(Debug)]
 struct Inner {
     watch: Watch,
-    /// A hash table that has just doubled would take more memory than all else of a listener.
+    /// A hash table that has just doubled would use more memory than the rest of a listener's state.
     by_key: BTreeMap<ConfigKey, Slot>,
     /// Configs by slot.
     watched: Vec<Option<WatchedConfig>>,
-    /// Configs that the client has asked for and may not read, with the version that it has. It is not told of them
-    /// until it may.
+    /// Configs that the client has requested but may not read, with the version that it has. It is not notified of them
+    /// until it has permission.
     withheld: HashMap<ConfigKey, WithheldConfig>,
-    /// Notifications and answers must wait for a ReadIndex that began after this moment. `None` while there are no
+    /// Notifications and responses must wait for a ReadIndex that began after this moment. `None` while there are no
     /// watches.
     asked: Option<Moment>,
-    /// The spelling of the last config that the client has named.
+    /// The namespace spelling of the last config that the client sent.
     spelling: Arc<Spelling>,
 }
 
 #[derive(Debug)]
 struct WatchedConfig {
     key: ConfigKey,
-    /// Shared with other configs of the client, which mostly has one namespace.
+    /// Shared with the client's other configs, which are usually in the same namespace.
     spelling: Arc<Spelling>,
-    /// True if the client was notified since its last listen request. Its present version is unknown then.
+    /// True if the client was notified since its last listen request, in which case its current version is unknown.
     was_notified: bool,
     /// True if the client was notified and has neither listened to the config again nor read it since.
     owes_look: bool,
@@ -140,7 +141,7 @@ struct WatchedConfig {
 
 /// Sends notifications to a client.
 pub trait Pusher: Sized {
-    /// True if the client may be told of a config to which it has not listened.
+    /// True if the client may be notified of a config that it does not listen to.
     fn may_notify(&self, key: &ConfigKey) -> bool;
 
     /// Sends a notification when the future is first polled. Completes with true if the client has acknowledged it, and
@@ -153,11 +154,11 @@ pub trait Pusher: Sized {
 pub struct Notice<'a> {
     /// The config.
     pub key: &'a ConfigKey,
-    /// The client's spelling of the namespace; empty if it has named none.
+    /// The client's spelling of the namespace; empty if it sent none.
     pub namespace: &'a str,
 }
 
-/// The client has not acknowledged a notification after all repetitions and must be disconnected.
+/// The client has not acknowledged a notification after all retries and must be disconnected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a notification was never acknowledged")]
 pub struct Unresponsive;
@@ -206,8 +207,8 @@ impl Configs {
 }
 
 impl ConfigWatch {
-    /// `came` is the time of connecting. The client may have received its versions from another node that is ahead of
-    /// this one.
+    /// `came` is the connection time. The client may have received its versions from another node that is ahead of this
+    /// one.
     fn new(push: &Arc<ConfigPush>, who: &Who<'_>, came: Moment) -> ConfigWatch {
         let watch = push.open(who.id, who.ip, who.tag, who.labels.cloned());
         let silence = Silence::of(who, push);
@@ -232,20 +233,20 @@ impl ConfigWatch {
         Listening(self)
     }
 
-    /// Waits until all listen requests are answered and the client has had time to handle the last answer.
+    /// Waits until all listen requests have completed and the client has had time to handle the last response.
     async fn answered(&self) {
         let deadline = clock::now() + HELD_MAX;
         let mut listens = self.listens.subscribe();
         loop {
             let quiet = listens.wait_for(|listens| listens.under_way == 0);
-            // An error is a timeout: the channel cannot close, because this holds its sender.
+            // An error means a timeout: the channel cannot close, because `self` holds its sender.
             let Ok(Ok(last)) = tokio::time::timeout_at(deadline, quiet)
                 .await
                 .map(|quiet| quiet.map(|last| last.ended))
             else {
                 return;
             };
-            // While the client handles the answer, a change after it is as easily lost as one before it.
+            // A notification is just as easily lost while the client handles the response as before it.
             let Some(ended) = last else { return };
             let until = (ended + AFTER_ANSWER).min(deadline);
             if clock::now() >= until {
@@ -265,8 +266,9 @@ impl ConfigWatch {
         }
     }
 
-    /// The client reads a config over this connection, so it needs no reminder. Returns whether [`Self::has_received`]
-    /// must be called: the client was notified, and may report its new version only minutes later.
+    /// Records that the client reads a config over this connection, so it needs no reminder. Returns whether
+    /// [`Self::has_received`] must be called: the client was notified, and may report its new version only minutes
+    /// later.
     pub fn has_read(&self, key: &ConfigKey) -> bool {
         let mut inner = self.inner();
         let Some(watched) = inner.watched_mut(key) else {
@@ -276,14 +278,14 @@ impl ConfigWatch {
         watched.was_notified || self.looks_away
     }
 
-    /// The client has received this version of a config.
+    /// Records that the client has received this version of a config.
     pub fn has_received(&self, key: &ConfigKey, md5: Md5) {
         if let Some(slot) = self.inner().by_key.get(key) {
             self.watcher.set_received(*slot, Some(md5));
         }
     }
 
-    /// True if the client was notified of this config and has not looked since.
+    /// True if the client was notified of this config and has not refreshed it since.
     fn owes_look(&self, key: &ConfigKey) -> bool {
         self.inner()
             .watched_mut(key)
@@ -305,7 +307,7 @@ impl ConfigWatch {
         self.len() == 0
     }
 
-    /// Also sends a notification if the client may ignore the answer that reports the change.
+    /// Also sends a notification if the client may ignore the response that reports the change.
     fn notify_besides(&self, key: &ConfigKey) {
         if self.looks_away
             && let Some(slot) = self.inner().by_key.get(key).copied()
@@ -406,7 +408,7 @@ impl Inner {
         entry.seen.is(now)
     }
 
-    /// Number of configs that the client has asked for.
+    /// Number of configs that the client has requested.
     fn len(&self) -> usize {
         self.by_key.len() + self.withheld.len()
     }
@@ -431,7 +433,7 @@ impl Inner {
         Some(watched.key.clone())
     }
 
-    /// As [`Inner::mark_notified`], but `None` if the client certainly has the present version.
+    /// Like [`Inner::mark_notified`], but returns `None` if the client certainly has the current version.
     fn mark_if_doubtful(&mut self, truth: &impl Truth, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
         if !watched.was_notified {
@@ -480,7 +482,7 @@ async fn listen(
     Ok(changed)
 }
 
-/// Registers some configs under one lock, so there must be few.
+/// Registers a batch of configs under one lock, so the batch must be small.
 fn register(
     truth: &impl Truth,
     watch: &ConfigWatch,
@@ -587,7 +589,7 @@ fn remind(watch: &ConfigWatch, outbox: &mut Outbox<ConfigKey>, reminders: &mut R
     0
 }
 
-/// Waits until this node is at least as new as everything that the client has reported.
+/// Waits until this node is at least as up to date as every version that the client has reported.
 async fn prove(truth: &impl Truth, watch: &ConfigWatch) {
     loop {
         let Some(asked) = watch.inner().asked else { return };

@@ -1,4 +1,4 @@
-//! Keeps the copies there alive.
+//! Sends heartbeats for the instance copies in the remote registry.
 
 use std::time::Duration;
 
@@ -15,15 +15,15 @@ use domain::follow::{Registered, without_beat_times};
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
-/// Interval of the beats, as SDKs have it. After 15 s without them, a copy is shown as unhealthy.
+/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a copy is marked unhealthy.
 const BEAT_EVERY: Duration = Duration::from_secs(5);
-/// Number of beats that one connection sends in each round. Over a network, that takes a second or two.
+/// Number of heartbeats that one connection sends per round. Over a network, this takes a second or two.
 const BEATS_MAX: usize = 100;
-/// Maximum number of connections for beats.
+/// Maximum number of connections for heartbeats.
 const WORKERS_MAX: usize = 64;
 
 impl Follower {
-    /// Sends beats for all copies there, from now on: they may be about to expire.
+    /// Sends heartbeats for all remote copies, starting immediately because they may be about to expire.
     pub(super) async fn keep_alive(&self) {
         let mut pool = Pool::default();
         loop {
@@ -38,7 +38,7 @@ impl Follower {
     }
 
     async fn beat_all(&self, pool: &mut Pool) -> Result<()> {
-        // Copies end when another cluster has taken over.
+        // Let the copies expire once another cluster has taken over the sync.
         let is_displaced = !self.report().displaced_by.is_empty();
         let copies: Vec<_> = self.memory().copies_there().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
@@ -46,7 +46,7 @@ impl Follower {
             return Ok(());
         };
         pool.connect(&self.task).await?;
-        // The first beat renews the login if it has expired.
+        // The first heartbeat renews the login if it has expired.
         let product = pool.product;
         self.beat_some(pool.first()?, product, first).await?;
         let (workers, mut sent) = (others.len().div_ceil(BEATS_MAX).min(WORKERS_MAX), Vec::new());
@@ -87,13 +87,13 @@ impl Follower {
                 .services
                 .get(service)
                 .and_then(|it| it.copy_there(endpoint));
-            // Since this round began, the copy may have ended.
+            // The copy may have been removed since this round began.
             let Some(copy) = copy else { return Ok(()) };
             copy.cloned()
         };
         let discovery = &self.parts.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        // Without its application, a copy must end even during a pause.
+        // A copy must be removed when its original is gone, even while the sync is paused.
         let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
             return Ok(());
         };
@@ -103,7 +103,7 @@ impl Follower {
         };
         let (id, mut copy) = (service.namespace_id(), full(service, endpoint, &content, true));
         self.mark(&mut copy);
-        // A beat would make it healthy again.
+        // A heartbeat would mark the copy healthy again.
         if !(content.healthy && client.beat(id.as_public_str(), &copy, product).await?) {
             client.register_instance(id.as_public_str(), &copy).await?;
         }

@@ -1,5 +1,5 @@
-//! Keeps the attributes of read-only copies current, such as the type by which SDKs parse a config. Notifications and
-//! MD5s cover only the content, and the attributes cannot be corrected here.
+//! Syncs the attributes of read-only copies, such as the type that SDKs use to parse a config. Notifications and MD5s
+//! cover only the content, and the attributes cannot be corrected locally.
 
 use super::error::{Result, of_one};
 use super::follower::Follower;

@@ -9,7 +9,7 @@ use domain::state::{LEVEL_5, ReadError};
 use engine::error::{Error, Result};
 
 impl Follow {
-    /// The whole base. The notes of a running task count as the base with its registry. Blocks.
+    /// The complete sync base. The notes of a running task count as the base for its registry. Blocks the thread.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -42,7 +42,7 @@ impl Follow {
         self.state.feature_level() >= LEVEL_5
     }
 
-    /// The base of each of these, with whichever registry.
+    /// The base entry of each of these items, for any registry.
     pub(in crate::service) async fn bases_of(
         &self,
         subjects: Vec<Option<Followed>>,
@@ -63,7 +63,7 @@ impl Follow {
             .map_err(unreadable)
     }
 
-    /// Stores and removes entries of the base. It skips followed namespaces, whose notes only the follower writes.
+    /// Stores and removes base entries. Skips synced namespaces, whose notes are written only by the sync.
     ///
     /// # Errors
     /// The feature level is below 5; otherwise as for any write.
@@ -82,7 +82,7 @@ impl Follow {
         .await
     }
 
-    /// The whole base, for callers that must not block.
+    /// The complete sync base, for callers that must not block.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -92,8 +92,8 @@ impl Follow {
         read.map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Moves the entries of these IDs to `registry`. An import does not see what the source has deleted, so those entries
-    /// would stay under the old ID alone, where nothing shows that they belong to the registry.
+    /// Moves the entries of these IDs to `registry`. An import does not see what the source has deleted, so those
+    /// entries would otherwise remain only under the old ID, with nothing linking them to the registry.
     ///
     /// # Errors
     /// As [`Follow::store_base`].
@@ -109,7 +109,7 @@ impl Follow {
         self.store_base(moved.collect()).await
     }
 
-    /// Stores notes of the follower. Each keeps the conflict of the note that it replaces.
+    /// Stores sync notes. Each keeps the conflict of the note that it replaces.
     pub(super) async fn update_notes(
         &self,
         mut notes: Vec<(Followed, Option<Note>)>,

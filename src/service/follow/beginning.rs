@@ -1,4 +1,4 @@
-//! The checks before this cluster follows a registry, or follows it in another way.
+//! Checks that run before a sync task is started or changed.
 
 use std::sync::Arc;
 
@@ -10,17 +10,17 @@ use domain::follow::{FollowRefusal, address_to_store};
 use domain::state::{LEVEL_3, LEVEL_4};
 use engine::error::{Error, Result};
 
-/// How following begins.
+/// Options for starting a sync.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Whether the follower of another cluster gives way.
+    /// Whether to take over from another cluster that is syncing with the registry.
     pub take_over: bool,
-    /// Whether the sync base of earlier imports, exports and tasks is left unused.
+    /// Whether to ignore the sync base of earlier imports, exports and tasks.
     pub ignores_base: bool,
 }
 
 impl FollowerParts {
-    /// Lists what [`FollowerParts::begin`] would write at first. It writes nothing.
+    /// Lists the initial writes that [`FollowerParts::begin`] would make, without making them.
     ///
     /// # Errors
     /// As [`FollowerParts::begin`].
@@ -29,11 +29,11 @@ impl FollowerParts {
         Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
     }
 
-    /// Begins to follow another registry, or changes how it is followed.
+    /// Starts syncing with a remote registry, or changes the options of the running sync.
     ///
     /// # Errors
-    /// The other registry does not answer or is followed by another cluster; this cluster follows another one already;
-    /// otherwise as for any write.
+    /// The remote registry does not respond or is synced by another cluster, or this cluster already syncs with a
+    /// different registry; otherwise as for any write.
     pub async fn begin(self: Arc<Self>, mut task: Task, options: Options, caller: &Caller) -> Result<()> {
         self.follow.check(&mut task, options, true).await?;
         if !task.is_read_only {
@@ -52,7 +52,8 @@ impl FollowerParts {
 }
 
 impl Follow {
-    /// Validates and completes a task. Unless it is a dry run, this also leaves the mark of this cluster in the registry.
+    /// Validates and completes a task. Unless it is a dry run, this also writes this cluster's marker to the remote
+    /// registry.
     async fn check(&self, task: &mut Task, options: Options, is_dry_run: bool) -> Result<()> {
         self.log
             .needs_level(LEVEL_3, "syncing with another registry needs")?;
@@ -62,11 +63,11 @@ impl Follow {
             let what = "syncing with multiple addresses or with decryption needs";
             self.log.needs_level(LEVEL_4, what)?;
         }
-        // Nothing may be written there if this cluster refuses the task.
+        // Nothing may be written to the remote registry if this cluster rejects the task.
         self.log.catch_up().await?;
         let before = self.task()?;
         if let Some((before, _)) = &before {
-            // The state compares whole addresses, and version 0.3 may have stored this one with a login.
+            // The state machine compares full URLs, and version 0.3 may have stored this one with credentials.
             if before.public_url() == *task.url {
                 task.url.clone_from(&before.url);
             }
@@ -98,7 +99,8 @@ impl Follow {
         Ok(())
     }
 
-    /// What tells the followed registry from others: the id of another site, or else the mark that this cluster has left.
+    /// The identity of the remote registry: the cluster ID of another site, or else the marker that this cluster has
+    /// written.
     fn identity_in(&self, task: &Task, report: &Report) -> String {
         match task.is_read_only {
             true => report.kept.site.clone(),
@@ -106,7 +108,7 @@ impl Follow {
         }
     }
 
-    /// The same, as a node tells it.
+    /// The identity of the remote registry, as reported by one of its nodes.
     async fn identity_of(&self, client: &mut Client, task: &Task) -> Result<String> {
         let own = self.node.cluster_id();
         if task.is_read_only {
@@ -122,7 +124,7 @@ impl Follow {
         Ok(claim::follower(client).await?.unwrap_or_default())
     }
 
-    /// Returns the mark `other` if this cluster may replace it.
+    /// Returns the marker `other` if this cluster may replace it.
     fn may_claim(&self, other: String, take_over: bool) -> Result<String> {
         if other.is_empty() || other == self.node.cluster_id() || take_over {
             return Ok(other);
@@ -133,7 +135,7 @@ impl Follow {
         )))
     }
 
-    /// Leaves the mark of this cluster in the place of `other`, and returns it.
+    /// Replaces `other` with this cluster's marker, and returns that marker.
     async fn claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
         if self.may_claim(other, take_over)? != own {

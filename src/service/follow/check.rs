@@ -1,4 +1,5 @@
-//! The follower checks itself: it asks both sides as an application does, and trusts nothing that it has read or written.
+//! Verifies the sync independently: queries both sides as an application does, without relying on anything that the
+//! sync has read or written.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,18 +22,18 @@ use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;
 use engine::clock;
 
-/// Interval of the checks of everything.
+/// Interval of the full checks.
 const CHECK_EVERY: Duration = Duration::from_mins(1);
-/// Interval of the checks of what has differed.
+/// Interval at which differences are rechecked.
 const AGAIN_EVERY: Duration = Duration::from_secs(5);
-/// Number of these after which a new leader knows what lasts.
+/// Number of rechecks after which a new leader knows which differences persist.
 const KNOWN_AFTER: usize = 3;
-/// Maximum number of configs in one check. The next one goes on behind them.
+/// Maximum number of configs per check. The next check continues after them.
 const CONFIGS_MAX: usize = 2_000;
-/// Number of requests at the same time.
+/// Number of concurrent requests.
 const WORKERS: usize = 4;
 
-/// Something that applications read.
+/// A resource that applications read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Checked {
     Service(ServiceKey),
@@ -48,12 +49,12 @@ impl fmt::Display for Checked {
     }
 }
 
-/// What the check keeps from one time to the next.
+/// State that is carried over between checks.
 #[derive(Default)]
 struct Check {
     pool: Pool,
     differences: Differences<Checked>,
-    /// The last config of the check before.
+    /// The last config of the previous check.
     last: Option<ConfigKey>,
 }
 
@@ -140,7 +141,7 @@ impl Follower {
         Ok(all)
     }
 
-    /// The configs whose turn it is, and those that could not be copied.
+    /// The next batch of configs, plus those that could not be copied.
     fn next_configs(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
         let (namespaces, mut keys) = (self.memory().namespaces.clone(), BTreeSet::new());
         for namespace in &namespaces {
@@ -159,7 +160,7 @@ impl Follower {
         keys.into_iter().filter(is_followed).collect()
     }
 
-    /// For each of them: why it differs, or why that cannot be told.
+    /// For each item, returns why it differs or why it could not be compared.
     async fn check_some(
         &self,
         client: &mut Client,
@@ -199,12 +200,12 @@ impl Follower {
         let mut ours: Vec<_> = ours.collect();
         let here = self.sides_of([service]).remove(service).unwrap_or_default();
         if self.task.is_read_only {
-            // Each site has applications of its own, and what operators set here counts only here.
+            // Each site has its own applications, and local operator overrides apply only locally.
             let is_copied = |at: &_| !here.clients.contains_key(at) && !here.overrides.contains_key(at);
             ours.retain(|(at, _)| is_copied(at));
             theirs.retain(|(at, _)| is_copied(at));
             if difference(&theirs, &ours, |_| false).is_some() {
-                // Copies there are not copied again, and persistent instances from before stay here.
+                // Remote copies are not copied back, and pre-existing persistent instances stay local.
                 let listed = client.all_of_service(key, product).await?;
                 theirs.retain(|(at, _)| !listed.iter().any(|one| one.is_copy && endpoint_of(one) == *at));
                 let is_there = |at: &_| listed.iter().any(|one| endpoint_of(one) == *at);

@@ -1,5 +1,5 @@
-//! Makes sure that one cluster follows a registry, and that the registry is still the same. Two followers would copy each
-//! other's copies, so a config there names the one that follows.
+//! Ensures that only one cluster syncs with a registry, and that the registry is still the same one. Two clusters would
+//! copy each other's copies, so a marker config in the remote registry names the one that syncs.
 
 use super::error::{FollowError, Result};
 use super::follower::Follower;
@@ -9,14 +9,14 @@ use super::{Phase, site};
 use crate::service::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
-/// The cluster that follows the registry, if any.
+/// The cluster that syncs with the registry, if any.
 pub(super) async fn follower(client: &mut Client) -> Result<Option<String>> {
     let marker = client.config(MARKER).await?;
     let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
     Ok(first.filter(|id| !id.is_empty()))
 }
 
-/// Says there that the cluster `id` follows.
+/// Writes the marker that claims the remote registry for the cluster `id`.
 pub(super) async fn claim(client: &mut Client, id: &str) -> Result<()> {
     let content = format!(
         "{id}\nThe rnacos cluster with this id follows this registry. `rnacos follow finish` removes this config.\n"
@@ -34,7 +34,7 @@ pub(super) async fn claim(client: &mut Client, id: &str) -> Result<()> {
     Ok(client.publish(MARKER, marker).await?)
 }
 
-/// Says there that no cluster follows any more.
+/// Releases the claim on the remote registry.
 pub(super) async fn release(client: &mut Client, id: &str) -> Result<()> {
     if follower(client).await?.as_deref() == Some(id) {
         client.delete_config(MARKER).await?;
@@ -43,10 +43,11 @@ pub(super) async fn release(client: &mut Client, id: &str) -> Result<()> {
 }
 
 impl Follower {
-    /// Makes sure that no other cluster follows the registry, or that another site is the one that was copied before.
+    /// Verifies that no other cluster syncs with the registry or, for another site, that it is still the cluster that
+    /// was copied before.
     ///
     /// # Errors
-    /// It is not so, and this cluster pauses; or the registry or this cluster does not answer.
+    /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
     pub(super) async fn keep_claim(&self, client: &mut Client) -> Result<()> {
         if self.task.is_read_only {
             let id = site::check(client, &self.task, self.cluster()).await?;
@@ -54,7 +55,7 @@ impl Follower {
         }
         match follower(client).await? {
             Some(id) if id == self.cluster() => Ok(()),
-            // Somebody may have deleted the marker.
+            // The marker may have been deleted.
             None => claim(client, self.cluster()).await,
             Some(other) => {
                 let why = format!("cluster {other} has taken over the sync, so this cluster has paused it");
@@ -64,7 +65,7 @@ impl Follower {
         }
     }
 
-    /// A site gets another id when it is restored from a backup. This one may then have the only newer data.
+    /// A site gets a new ID when it is restored from a backup. This cluster may then have the only copy of newer data.
     async fn keep_site(&self, id: String) -> Result<()> {
         let kept = self.report().kept.clone();
         if kept.site == id {
@@ -74,7 +75,7 @@ impl Follower {
         let confirmed = self.task.confirmed;
         let is_accepted = |restored: Restored| restored.site == id && restored.confirmed < confirmed;
         if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
-            // Nothing is copied before a successor would know from where.
+            // Nothing is copied until the source is recorded for the next leader.
             let _reporting = self.reporting.lock().await;
             let mut report = self.current_report();
             (report.kept.site, report.kept.restored) = (id, None);
@@ -87,7 +88,7 @@ impl Follower {
         self.pause(why.to_owned()).await
     }
 
-    /// Stores the report, which says why, and pauses.
+    /// Stores the report with the reason, and pauses the sync.
     async fn pause(&self, why: String) -> Result<()> {
         let reporting = self.reporting.lock().await;
         self.store_report(&self.current_report()).await?;

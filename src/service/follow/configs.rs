@@ -1,4 +1,4 @@
-//! The configs of the other registry, for the loop that keeps both sides equal.
+//! The config part of the sync loop.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -22,13 +22,13 @@ use client::{Client, is_cipher};
 use domain::follow::{Agreed, NewNames, ONLY_HERE, RemovalEffect, Step};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
-/// Maximum number of new configs that are looked for one by one.
+/// Maximum number of new configs that are searched for individually.
 const NEW_MAX: usize = 50;
 
 /// A config to copy or remove, with the MD5s of both sides.
 pub(super) type Work = (ConfigKey, Step, Pair);
 
-/// MD5s to remember or to forget. A content may have lost.
+/// MD5s to store or delete, each with the MD5 of any content that was overwritten in a conflict.
 pub(super) type Notes = Vec<(ConfigKey, Option<(Agreed, Option<Md5>)>)>;
 
 impl Subject for Theirs {
@@ -38,7 +38,7 @@ impl Subject for Theirs {
         factor: 9,
         max: Duration::from_secs(60),
     };
-    /// What has changed must be read for copying anyway.
+    /// Changed configs must be read for copying anyway.
     const CHANGED_MAX: usize = usize::MAX;
 
     fn changes_here(changes: &Changes) -> &PendingNames<ConfigKey> {
@@ -50,12 +50,12 @@ impl Subject for Theirs {
         let mut theirs = Theirs::of(&tools.namespaces);
         for namespace in &tools.namespaces {
             let id = namespace.as_public_str();
-            // Counted first: a config that is added meanwhile makes a difference later.
+            // Count first, so that a config that is added during the listing changes a later count.
             let count = client.config_count(id).await?;
             for config in client.configs(id, "", "").await? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
                 let md5 = match is_cipher(key.data_id()) {
-                    // Lists of Nacos 2 have only the decrypted text, whose MD5 is not the stored one.
+                    // Nacos 2 lists contain only the decrypted content, whose MD5 differs from the stored one.
                     true => md5_there(client, &key).await?.flatten(),
                     false => Md5::from_hex(config.md5()),
                 };
@@ -125,7 +125,7 @@ impl Subject for Theirs {
 }
 
 impl Theirs {
-    /// Takes over what was read or written of some configs, and asks for notifications of their next changes.
+    /// Records the remote state of configs that were read or written, and subscribes to their changes.
     fn update(
         &mut self,
         watch: &Watch<ConfigKey>,
@@ -141,7 +141,7 @@ impl Theirs {
     }
 }
 
-/// The MD5 of a config there: `None` if it does not exist, `Some(None)` if the server tells none.
+/// The remote MD5 of a config: `None` if it does not exist, `Some(None)` if the server returns no MD5.
 async fn md5_there(client: &mut Client, key: &ConfigKey) -> Result<Option<Option<Md5>>> {
     let config = client.config(name(key)).await?;
     Ok(config.map(|config| Md5::from_hex(&config.md5)))
@@ -180,7 +180,7 @@ impl Follower {
         keys
     }
 
-    /// Compares both sides. Returns what only has to be remembered or forgotten, and what has to be done.
+    /// Compares both sides. Returns the notes to store or delete, and the configs to copy or remove.
     fn differences(&self, theirs: &Theirs, scope: Scope<ConfigKey>) -> (Notes, Vec<Work>) {
         let state = &self.parts.configs.state;
         let pair = |key: &ConfigKey| (theirs.md5(key), state.get(key).map(|entry| entry.md5));
@@ -220,7 +220,7 @@ impl Follower {
         for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
             memory.config_done(gone);
         }
-        // What is agreed now is remembered after this.
+        // Configs that are now in sync are recorded only after this.
         let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();
@@ -241,7 +241,7 @@ impl Follower {
         (notes, work)
     }
 
-    /// Remembers which configs are equal, first in the log.
+    /// Records which configs are in sync, first in the log and then in memory.
     pub(super) async fn note_configs(&self, notes: Notes) -> Result<()> {
         let stored = notes.iter().map(|(key, note)| {
             let note = note.map(|(agreed, lost)| Note::followed(agreed, lost));
@@ -259,7 +259,8 @@ impl Follower {
     }
 }
 
-/// Finds configs that the other registry has got since its list was read. If they cannot be found, a complete list will tell.
+/// Finds configs that were added to the remote registry since its list was read. If they cannot be found, the next full
+/// listing finds them.
 async fn new_configs(
     client: &mut Client,
     namespace: &NamespaceId,

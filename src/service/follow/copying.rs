@@ -18,23 +18,23 @@ use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, is_con
 use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
 
-/// Number of copied configs that are remembered with one command.
+/// Number of copied configs that are recorded with one command.
 const NOTED_TOGETHER: usize = 64;
-/// Name of the variant that puts a content into the history without publishing it.
+/// Name of the gray version that is used to add content to the history without publishing it.
 const LOST: &str = "lost-by-follow";
 
-/// What is known of a config afterwards.
+/// Outcome of copying a config.
 enum Done {
-    /// It was changed meanwhile; the next comparison sees it.
+    /// The config was changed concurrently; the next comparison handles it.
     Later,
-    /// Both sides are equal. A content may have lost.
+    /// Both sides are equal. Includes the MD5 of any content that was overwritten in a conflict.
     Equal(Agreed, Option<Md5>),
-    /// It is gone.
+    /// The config was deleted.
     Gone,
 }
 
 impl Follower {
-    /// Carries out the steps, and remembers the results. Returns what the other side has afterwards.
+    /// Executes the steps and records the results. Returns the resulting remote state.
     pub(super) async fn copy_configs(
         &self,
         client: &mut Client,
@@ -84,11 +84,11 @@ impl Follower {
             && let Some(there) = client.config(name(key)).await?
             && there.has_md5(&ours.to_string())
         {
-            // One side has it encrypted, and the other the same in plain text.
+            // One side has the content encrypted, and the other has the same content in plain text.
             let theirs = Md5::from_hex(&there.md5).unwrap_or(ours);
             return Ok(Done::Equal(Agreed { theirs, ours }, None));
         }
-        // If a change wins against a deletion, the deleted content stands for the conflict.
+        // If a change wins over a deletion, the deleted content represents the conflict.
         let base = self.memory().configs.get(key).copied();
         let deleted = base
             .filter(|_| is_conflict(step, pair.0, pair.1, base))
@@ -96,7 +96,7 @@ impl Follower {
         match step {
             Step::CopyTo(Side::Ours) => self.copy_here(client, key, pair, deleted).await,
             Step::CopyTo(Side::Theirs) => self.copy_there(client, key, pair, deleted).await,
-            // Their content replaces ours, which is in the history.
+            // The remote content replaces the local one, which remains in the history.
             Step::Settle(Side::Theirs) => self.copy_here(client, key, pair, pair.1).await,
             Step::Settle(Side::Ours) => {
                 self.keep_lost(client, key).await?;
@@ -107,7 +107,7 @@ impl Follower {
                 if now != pair.1 {
                     return Ok(Done::Later);
                 }
-                // A list of several pages can lack a config while others are deleted.
+                // A paginated list can miss a config while others are being deleted.
                 let there = client.config(name(key)).await?;
                 if there.is_some() {
                     return Ok(Done::Later);
@@ -151,8 +151,8 @@ impl Follower {
         Ok(Done::Equal(Agreed { theirs, ours: md5 }, lost))
     }
 
-    /// A config there as it may be stored here. What Nacos has decrypted is read again as cipher text, unless an operator wants
-    /// plain text, or this cluster has that text already.
+    /// Reads a remote config in the form in which it may be stored locally. Content that Nacos has decrypted is read
+    /// again as ciphertext, unless an operator has chosen plain text or this cluster already has that content.
     async fn read_config(
         &self,
         client: &mut Client,
@@ -168,7 +168,7 @@ impl Follower {
         Ok(Some(client.encrypted(name(key), there).await?))
     }
 
-    /// Publishes a config here if it still is as it was compared. Returns whether it was.
+    /// Publishes a config locally if it is unchanged since the comparison. Returns whether it was published.
     pub(super) async fn publish_here(
         &self,
         key: &ConfigKey,
@@ -226,7 +226,7 @@ impl Follower {
         ))
     }
 
-    /// Merges the lists of applications of an interface.
+    /// Merges the application lists of an interface.
     async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Pair) -> Result<Done> {
         let there = client.config(name(key)).await?;
         let here = self.parts.configs.state.get(key);
@@ -257,7 +257,8 @@ impl Follower {
         ))
     }
 
-    /// Puts their content into the history here. It is published for no client, as a variant, and removed again.
+    /// Saves the remote content in the local history, by publishing it as a gray version that matches no client and
+    /// removing it again.
     async fn keep_lost(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
         let Some(there) = self.read_config(client, key, None).await? else {
             return Ok(());
@@ -289,7 +290,7 @@ impl Follower {
     }
 }
 
-/// Publishes a config there if it still has the expected MD5. Returns whether it had.
+/// Publishes a config to the remote registry if it still has the expected MD5. Returns whether it was published.
 async fn publish_there(
     client: &mut Client,
     key: &ConfigKey,

@@ -1,4 +1,4 @@
-//! The end of following: who still uses the other registry, and withdrawing the copies.
+//! Finishes a sync: lists the clients that still use the remote registry, and withdraws the copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,14 +27,14 @@ use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::Sides;
 use engine::error::Error;
 
-/// Number of services whose subscribers are asked for at the same time.
+/// Number of services whose subscribers are queried concurrently.
 const ASKED_TOGETHER: usize = 16;
-/// Time after which the lists of Nacos show a write.
+/// Time after which a write is visible in the lists of Nacos.
 const LISTED_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);
-/// Why following does not end during a pause.
+/// The reason why a paused sync cannot be finished.
 const PAUSED: &str = "sync: paused, so the two registries may differ; resume it first";
 
-/// An application that still uses the other registry.
+/// An application that still uses the remote registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct User {
@@ -47,22 +47,22 @@ pub struct User {
 }
 
 impl Follow {
-    /// Names everything that still uses the other registry.
+    /// Lists all clients that still use the remote registry.
     ///
     /// # Errors
-    /// There is no task, or the other registry does not answer.
+    /// There is no task, or the remote registry does not respond.
     pub async fn remaining(&self) -> engine::error::Result<Vec<User>> {
         let Some((task, _)) = self.task()? else {
             return Err(Error::NotFound(FollowRefusal::Nothing.to_string()));
         };
-        // Another site goes on, whether it is followed or not.
+        // Another site keeps running whether or not it is synced.
         if task.is_read_only {
             return Ok(Vec::new());
         }
         Ok(users(self, &task).await?)
     }
 
-    /// Names what speaks against finishing: the same, and what the follower has found wrong.
+    /// Lists the blockers for finishing the sync: the remaining clients, and the problems that the sync has found.
     ///
     /// # Errors
     /// As [`Follow::remaining`].
@@ -71,13 +71,13 @@ impl Follow {
         let Some((task, report)) = self.task()? else {
             return Ok(found);
         };
-        // A site that is lost cannot become equal any more.
+        // A site that is lost can no longer be brought in sync.
         if task.is_read_only && Pool::default().connect(&task).await.is_err() {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
         let standstill = (seconds > 0).then(|| format!("sync: stalled for {seconds} s"));
-        // While applications move, what is not copied differs, even if no check has seen it yet.
+        // During a live migration, anything that was not copied differs, even if no check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
         let paused = (is_moving && task.phase == Phase::Paused).then(|| PAUSED.to_owned());
         let is_new = |line: &&String| {
@@ -115,7 +115,8 @@ impl Follow {
     }
 }
 
-/// Everyone who is registered there, subscribes to a service there, or is connected for something else.
+/// All clients that are registered in the remote registry, subscribe to one of its services, or are otherwise connected
+/// to it.
 async fn users(follow: &Follow, task: &Task) -> Result<Vec<User>> {
     let (mut pool, noted) = (Pool::default(), follow.noted().await?);
     pool.connect(task).await?;
@@ -139,7 +140,7 @@ async fn users(follow: &Follow, task: &Task) -> Result<Vec<User>> {
         add_registered(client, &id, &instances, &mut users).await?;
     }
     let services = Vec::from_iter(services);
-    // r-nacos does not tell which subscriber is a follower, but each of these also subscribes to this name.
+    // r-nacos does not report which subscribers are sync connections, but each of those also subscribes to this name.
     let followers = client.subscribers_of(FOLLOWERS).await?;
     let share = services.len().div_ceil(ASKED_TOGETHER).max(1);
     let found = services
@@ -197,7 +198,7 @@ async fn add_registered(
     Ok(())
 }
 
-/// Adds the connected applications of which nothing else is known. They probably only read configs.
+/// Adds the connected applications about which nothing else is known. They probably only read configs.
 async fn add_connected(client: &mut Client, users: &mut BTreeSet<User>) -> Result<()> {
     let is_of = |user: &User, ip: &str| {
         let rest = user.who.strip_prefix(ip);
@@ -218,7 +219,7 @@ async fn add_connected(client: &mut Client, users: &mut BTreeSet<User>) -> Resul
 }
 
 impl Follower {
-    /// Withdraws the copies on both sides and forgets the task. Repeats it until it succeeds.
+    /// Withdraws the copies on both sides and deletes the task. Retries until it succeeds.
     pub(super) async fn end(self: &Arc<Self>) {
         while let Err(error) = self.try_to_end().await {
             self.failed(Part::Ending, &error);
@@ -247,7 +248,7 @@ impl Follower {
         Ok(follow.edit(Edit::End, &Caller::follower()).await?)
     }
 
-    /// Adds a note for everything that is equal now. The last copies may have been made without one.
+    /// Adds a note for everything that is now in sync. The most recent copies may not have one yet.
     async fn note_equal(self: &Arc<Self>, notes: &mut BTreeMap<Followed, Note>) -> Result<()> {
         sleep(LISTED_WITHIN).await;
         let mut tools = Tools::new(Arc::clone(self));
@@ -289,8 +290,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Turns the notes of the task into the base for a later export or task. Those of read-only copies are dropped: a site
-    /// that was restored from a backup would seem to have changed everything that is newer here.
+    /// Converts the notes of the task into the base for a later export or task. Notes of read-only copies are dropped:
+    /// a site that was restored from a backup would appear to have changed everything that is newer locally.
     fn final_notes(&self, notes: BTreeMap<Followed, Note>) -> Vec<(Followed, Option<Note>)> {
         if self.task.is_read_only || !self.parts.follow.stores_base() {
             return notes.into_keys().map(|about| (about, None)).collect();
@@ -309,7 +310,7 @@ impl Follower {
         others.chain(namespaces).map(base).collect()
     }
 
-    /// Ends the copies there as if their applications had stopped.
+    /// Removes the remote copies as if their applications had stopped.
     async fn leave_there(&self) -> Result<()> {
         let mut pool = Pool::default();
         pool.connect(&self.task).await?;

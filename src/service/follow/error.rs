@@ -1,4 +1,4 @@
-//! Why the follower could not do something, and whether waiting helps.
+//! Sync errors, classified by whether a retry can help.
 
 use std::time::Duration;
 
@@ -6,16 +6,16 @@ use client::ClientError;
 use domain::state::ReadError;
 use engine::error::Error;
 
-/// Why the follower could not do something.
+/// An error of the sync.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FollowError {
-    /// The other registry does not answer. Another of its nodes may, or this one later.
+    /// The remote registry does not respond. Another of its nodes may respond, or this one later.
     #[error("{0}")]
     Silent(String),
-    /// The same may succeed in a moment.
+    /// A transient error; a retry may succeed.
     #[error("{0}")]
     TryAgain(String),
-    /// It will fail until an operator acts.
+    /// A permanent error that requires operator action.
     #[error("{0}")]
     NeedsOperator(String),
 }
@@ -23,7 +23,7 @@ pub(super) enum FollowError {
 pub(super) type Result<T> = std::result::Result<T, FollowError>;
 
 impl FollowError {
-    /// The pause before the next attempt. Servers limit the number of failed logins.
+    /// The backoff before the next attempt. Servers rate-limit failed logins.
     pub(super) fn pause(&self) -> Duration {
         match self {
             FollowError::Silent(_) | FollowError::TryAgain(_) => Duration::from_millis(500),
@@ -32,7 +32,8 @@ impl FollowError {
     }
 }
 
-/// The failure of one config or instance among many. Silence is passed on, because the others would fail as well.
+/// Isolates the failure of one config or instance in a batch. An unresponsive registry is propagated as the outer
+/// error, because the other items would fail as well.
 pub(super) fn of_one<T>(done: Result<T>) -> Result<Result<T>> {
     match done {
         Err(silent @ FollowError::Silent(_)) => Err(silent),
@@ -74,7 +75,7 @@ impl From<tokio::task::JoinError> for FollowError {
 }
 
 impl From<FollowError> for Error {
-    /// For the operator who has asked.
+    /// Converts the error for the operator who made the request.
     fn from(error: FollowError) -> Error {
         Error::Invalid(format!("remote registry: {error}"))
     }

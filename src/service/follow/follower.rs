@@ -1,4 +1,4 @@
-//! What the loops of the follower share.
+//! State shared by the sync loops.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -15,10 +15,10 @@ use crate::service::naming::ServiceRegistry;
 use domain::follow::{Phase, Task};
 use engine::clock;
 
-/// The parts that the follower reads and writes.
+/// The services that the sync reads and writes.
 #[derive(Debug)]
 pub struct FollowerParts {
-    /// The task, and what is remembered of it.
+    /// The task and its sync state.
     pub follow: Arc<Follow>,
     /// Configs of this cluster.
     pub configs: Arc<Configs>,
@@ -30,13 +30,14 @@ pub struct FollowerParts {
     pub resources: Arc<Resources>,
 }
 
-/// The leader's work.
+/// The sync worker, which runs on the leader.
 pub(super) struct Follower {
     pub(super) parts: Arc<FollowerParts>,
     pub(super) task: Task,
     /// The removals that an operator has just confirmed.
     pub(super) confirmed: Confirmed,
-    /// Read during each beat. Whoever ends copies waits for these.
+    /// Read-locked during each heartbeat. Code that removes copies takes the write lock to wait for heartbeats in
+    /// flight.
     pub(super) beating: RwLock<()>,
     /// Held while the namespaces of both sides are compared.
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
@@ -47,7 +48,7 @@ pub(super) struct Follower {
     progress: Mutex<Progress>,
 }
 
-/// Largest numbers of removals that an operator has confirmed: those that the status showed.
+/// Maximum numbers of removals that an operator has confirmed: the numbers that the status showed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Confirmed {
     pub(super) configs: u64,
@@ -55,7 +56,7 @@ pub(super) struct Confirmed {
 }
 
 impl Follower {
-    /// Reads what is remembered of the task. `None` if it cannot be read at the moment.
+    /// Loads the sync state of the task. `None` if it cannot be read at the moment.
     pub(super) async fn open(
         parts: &Arc<FollowerParts>,
         task: Task,
@@ -120,12 +121,12 @@ impl Follower {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Time of a steady clock, ms.
+    /// Monotonic time, in milliseconds.
     pub(super) fn now_ms(&self) -> u64 {
         self.parts.registry.discovery.now_ms()
     }
 
-    /// Id of this cluster, by which its copies are marked.
+    /// ID of this cluster, with which its copies are marked.
     pub(super) fn cluster(&self) -> &str {
         self.parts.follow.node.cluster_id()
     }

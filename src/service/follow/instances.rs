@@ -1,4 +1,4 @@
-//! The services of the other registry, for the loop that keeps both sides equal.
+//! The service and instance part of the sync loop.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -22,17 +22,18 @@ use domain::naming::Sides;
 use engine::discovery::Readiness;
 use engine::settings::HealthChecks;
 
-/// The services of the other registry.
+/// The services of the remote registry.
 #[derive(Default)]
 pub(super) struct TheirServices {
-    /// All that it lists, also without instances.
+    /// All listed services, including those without instances.
     pub(super) services: BTreeMap<ServiceKey, There>,
-    /// How many services it has counted in each namespace when their names were read.
+    /// The remote service count of each namespace at the time when the names were read.
     counts: HashMap<NamespaceId, u64>,
     tallies: Tallies,
     /// Services that must be compared again, even if nothing changes.
     unfinished: BTreeSet<ServiceKey>,
-    /// Those of them with removals that wait. Removals are judged together, so these are part of every comparison.
+    /// The subset with pending removals. Removals are evaluated together, so these services are part of every
+    /// comparison.
     removing: BTreeSet<ServiceKey>,
 }
 
@@ -54,7 +55,7 @@ impl Subject for TheirServices {
         let (contact, client) = (tools.watch.contact(product), tools.pool.first()?);
         let mut theirs = TheirServices::default();
         for id in &tools.namespaces {
-            // Counted first: a service that is added meanwhile makes a difference later.
+            // Count first, so that a service that is added during the listing changes a later count.
             let count = client.service_count(id.as_public_str()).await?;
             theirs.counts.insert(id.clone(), count);
             let listed = tools.follower.list_there(client, product, id).await?;
@@ -107,7 +108,7 @@ impl Subject for TheirServices {
                 .get(*name)
                 .is_some_and(|it| it.expects_news(now_ms))
         };
-        // Notifications tell of the others.
+        // The other services are covered by notifications.
         let expected = self.unfinished.iter().filter(expects_news);
         changed.extend(expected.take(Self::CHANGED_MAX / 2).cloned());
         Ok(Polled {
@@ -157,7 +158,7 @@ impl Subject for TheirServices {
                     .list_here()
                     .into_iter()
                     .partition(|(name, _)| is_followed(name));
-                // An operator has chosen fewer namespaces than before.
+                // An operator has narrowed the set of synced namespaces.
                 left.retain(|name, _| !follower.task.covers(&name.namespace_id()));
                 follower.remove_copies(&left).await?;
                 let memory = follower.memory();
@@ -169,7 +170,7 @@ impl Subject for TheirServices {
             }
         };
         let plans = self.plan(tools, &ours);
-        // What is written there is read back at once, before an operator there can change it unnoticed.
+        // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
             tools.watch.pending.add([name.clone()]);
@@ -188,7 +189,7 @@ impl Subject for TheirServices {
 }
 
 impl TheirServices {
-    /// Compares these services. Returns the plans with something to do.
+    /// Compares these services. Returns the non-empty plans.
     fn plan(
         &mut self,
         tools: &Tools<ServiceKey>,
@@ -234,7 +235,7 @@ impl TheirServices {
 }
 
 impl Follower {
-    /// What holds for all services of this registry.
+    /// The rules that apply to all services of this registry.
     pub(super) fn rules(&self, product: Product) -> Rules {
         Rules {
             is_read_only: self.task.is_read_only,

@@ -1,9 +1,9 @@
-//! The loop that keeps one kind of things equal on both sides: configs, or services.
+//! The loop that syncs one kind of resource: configs or services.
 //!
-//! With many of them, complete lists take seconds. So they are compared at the beginning, and from then on only what has
-//! changed. Both sides tell of changes. Notifications cannot tell of new names, so the loop also asks each second how many
-//! there are. Complete lists are read again beside it, and find what all this has missed. The loop itself never waits for a
-//! connection or a list of these.
+//! With many resources, a full listing takes seconds. The loop therefore compares full listings at the start, and
+//! afterwards only what has changed. Both sides send change notifications. These do not cover new names, so the loop
+//! also polls the resource count every second. Full listings are repeated in the background to catch anything that was
+//! missed. The loop itself never waits for a notification connection or a background listing.
 
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -24,14 +24,14 @@ use super::watch::{Watch, Watched};
 use domain::model::NamespaceId;
 use engine::clock;
 
-/// Interval in which the loop looks for new names and for other followers.
+/// Interval at which the loop polls for new names and for competing clusters.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// The pause after a comparison. Changes that come together are copied together.
+/// Delay after a comparison, so that bursts of changes are copied in one batch.
 const REST: Duration = Duration::from_millis(30);
 
 /// What a comparison covers.
 pub(super) enum Scope<K> {
-    /// Everything, after a complete list was read. The number is that of the removals that an operator has confirmed.
+    /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
     Listed(u64),
     /// Everything that is known.
     All,
@@ -39,24 +39,24 @@ pub(super) enum Scope<K> {
     Changed(HashSet<K>),
 }
 
-/// What a look at the other registry has found.
+/// Result of polling the remote registry.
 pub(super) struct Polled<K> {
-    /// What must be read and compared.
+    /// Names that must be read and compared.
     pub(super) changed: Vec<K>,
-    /// What must only be compared, because something is due.
+    /// Names that must only be compared, because an action is due.
     pub(super) due: Vec<K>,
-    /// Whether only a complete list can tell what has changed.
+    /// Whether a full listing is needed to find out what has changed.
     pub(super) wants_list: bool,
-    /// Whether removals wait for another list.
+    /// Whether removals are waiting for another listing.
     pub(super) is_removing: bool,
 }
 
-/// What a loop works with.
+/// The connections and state that a sync loop uses.
 pub(super) struct Tools<K> {
     pub(super) follower: Arc<Follower>,
     pub(super) pool: Pool,
     pub(super) watch: Arc<Watch<K>>,
-    /// The namespaces that are followed.
+    /// The synced namespaces.
     pub(super) namespaces: Vec<NamespaceId>,
 }
 
@@ -70,7 +70,7 @@ impl<K: Watched> Tools<K> {
         }
     }
 
-    /// The same connections and namespaces, for the other kind of things.
+    /// Reuses the connections and namespaces for the other kind of resource.
     pub(super) fn switched<L: Watched>(self) -> Tools<L> {
         Tools {
             pool: self.pool,
@@ -80,33 +80,34 @@ impl<K: Watched> Tools<K> {
     }
 }
 
-/// A kind of things that is kept equal. A value is what is known of them at the other registry.
+/// A kind of resource that is synced. A value of this type is the known remote state of those resources.
 pub(super) trait Subject: Sized + Send {
-    /// The name of one.
+    /// The name of one resource.
     type Key: Watched;
-    /// For the report.
+    /// The section of the report for this kind.
     const PART: Part;
-    /// Pauses between complete lists without notifications.
+    /// Intervals between full listings when there are no notifications.
     const PAUSES: Pauses;
-    /// Number of changed names beyond which a complete list is read faster.
+    /// Number of changed names above which a full listing is faster.
     const CHANGED_MAX: usize;
 
-    /// What has changed of them here.
+    /// The pending local changes of this kind.
     fn changes_here(changes: &Changes) -> &PendingNames<Self::Key>;
-    /// Reads complete lists.
+    /// Reads full listings.
     fn list(tools: &mut Tools<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
-    /// Asks for notifications about all of them.
+    /// Subscribes to notifications for all resources.
     fn watch_all(&self, watch: &Watch<Self::Key>);
-    /// The names that notifications mean.
+    /// Resolves notifications to the names that they refer to.
     fn meant(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
-    /// The names of which a newer list says something else. They are read again: that list may be older than a single read.
+    /// The names on which a newer listing disagrees. They are read again, because the listing may be older than an
+    /// individual read.
     fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
-    /// Looks for what no notification tells.
+    /// Polls for changes that notifications do not cover.
     fn poll(
         &mut self,
         tools: &mut Tools<Self::Key>,
     ) -> impl Future<Output = Result<Polled<Self::Key>>> + Send;
-    /// Reads some of them again, and asks for notifications about them.
+    /// Reads some resources again, and subscribes to their notifications.
     fn read(
         &mut self,
         tools: &mut Tools<Self::Key>,
@@ -120,7 +121,7 @@ pub(super) trait Subject: Sized + Send {
     ) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Keeps both sides equal until the future is dropped. An operator has confirmed so many removals.
+/// Syncs both sides until the future is dropped. `confirmed` is the number of removals that an operator has confirmed.
 pub(super) async fn keep_equal<S: Subject>(follower: Arc<Follower>, mut confirmed: u64) {
     let mut tools = Tools::new(follower);
     let mut watching = JoinSet::new();
@@ -135,7 +136,7 @@ pub(super) async fn keep_equal<S: Subject>(follower: Arc<Follower>, mut confirme
     }
 }
 
-/// Compares complete lists, then whatever changes. Returns when complete lists must be compared again.
+/// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
 async fn round<S: Subject>(tools: &mut Tools<S::Key>, confirmed: &mut u64) -> Result<()> {
     let follower = Arc::clone(&tools.follower);
     let client = tools.pool.connect(&follower.task).await?;
@@ -145,7 +146,7 @@ async fn round<S: Subject>(tools: &mut Tools<S::Key>, confirmed: &mut u64) -> Re
     let mut subject = S::list(tools).await?;
     let took = began.elapsed();
     subject.watch_all(&tools.watch);
-    // An operator who confirms removals does not know of later ones.
+    // A confirmation does not cover later removals.
     subject
         .compare(tools, Scope::Listed(std::mem::take(confirmed)))
         .await?;
@@ -163,7 +164,7 @@ async fn round<S: Subject>(tools: &mut Tools<S::Key>, confirmed: &mut u64) -> Re
     }
 }
 
-/// Reads complete lists now and then, and hands them over. The first one took this time.
+/// Periodically reads full listings and sends them to the loop. Takes the duration of the first listing as input.
 async fn list_again<S: Subject>(
     mut tools: Tools<S::Key>,
     lists: Sender<Result<S>>,
@@ -180,7 +181,7 @@ async fn list_again<S: Subject>(
     }
 }
 
-/// Compares whatever changes on either side.
+/// Syncs incremental changes from either side.
 async fn keep_up<S: Subject>(
     subject: &mut S,
     tools: &mut Tools<S::Key>,
@@ -250,7 +251,7 @@ async fn keep_up<S: Subject>(
 }
 
 impl Follower {
-    /// Records that everything was compared as it was at this time, ms since 1970.
+    /// Records that a full comparison was made as of `at_ms`, as Unix time in milliseconds.
     fn compared(&self, part: Part, at_ms: i64) {
         self.got_on(part);
         match part {

@@ -1,11 +1,11 @@
-//! Names of configs and services, for the other registry and for operators.
+//! Formats names of configs and services, for the remote registry and for operators.
 
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
-/// Namespace, group and data id of the config there that says which cluster follows.
+/// Namespace, group and Data ID of the remote config that names the syncing cluster.
 pub(super) const MARKER: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
 
-/// Namespace, group and data id, for the client.
+/// Namespace, group and Data ID, for the client.
 pub(super) fn name(key: &ConfigKey) -> (&str, &str, &str) {
     let namespace = match key.namespace() {
         "" => NamespaceId::PUBLIC,
@@ -14,7 +14,7 @@ pub(super) fn name(key: &ConfigKey) -> (&str, &str, &str) {
     (namespace, key.group(), key.data_id())
 }
 
-/// The same for operators.
+/// Namespace, group and Data ID as one string, for operators.
 pub(super) fn path(key: &ConfigKey) -> String {
     <[&str; 3]>::from(name(key)).join("/")
 }

@@ -1,7 +1,8 @@
-//! When this node follows, and when it stops.
+//! Starts and stops the sync on this node as leadership changes.
 //!
-//! Only the leader follows. A node that is cut off may believe for some time that it leads. So it stops when it has not
-//! heard a majority for [`HANDOVER_WAIT`], and its successor waits as long after its election. At no time do two nodes follow.
+//! Only the leader syncs. A partitioned node may believe for some time that it is still the leader. It therefore stops
+//! when it has not heard from a quorum for [`HANDOVER_WAIT`], and its successor waits equally long after its election.
+//! Two nodes never sync at the same time.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,16 +19,16 @@ use super::theirs::Theirs;
 use domain::follow::{Phase, Task};
 use engine::clock;
 
-/// Time after which a node without a majority stops following, and for which a new leader waits before it begins.
+/// Time after which a node without a quorum stops syncing, and for which a new leader waits before it starts.
 const HANDOVER_WAIT: Duration = Duration::from_secs(5);
-/// Interval of the checks whether this node leads, and whether the task has changed.
+/// Interval at which this node checks whether it is the leader, and whether the task has changed.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
-/// Interval in which other nodes read the task for their metrics.
+/// Interval at which other nodes read the task for their metrics.
 const READ_EVERY: Duration = Duration::from_secs(5);
-/// Interval in which the leader looks for a task while there is none.
+/// Interval at which the leader polls for a task while there is none.
 const IDLE_EVERY: Duration = Duration::from_secs(2);
 
-/// Follows whenever this node leads and there is a task. Ends with its own task.
+/// Runs the sync whenever this node is the leader and there is a sync task. Runs until it is cancelled.
 pub async fn run(parts: Arc<FollowerParts>) {
     let mut leads_since: Option<Instant> = None;
     let mut confirmed = None;
@@ -56,12 +57,12 @@ pub async fn run(parts: Arc<FollowerParts>) {
         let Some(follower) = Follower::open(&parts, task, report, is_confirmed).await else {
             continue;
         };
-        // `resume --remove` confirms first. A pause must not use that up.
+        // `resume --remove` confirms first. A paused sync must not consume that confirmation.
         if follower.task.phase == Phase::Running {
             confirmed = Some(follower.task.confirmed);
         }
         tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
-        // Boxed, because the compiler cannot tell for so large a future that it can move between threads.
+        // Boxed, because the compiler cannot prove that such a large future is `Send`.
         let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).work());
         tokio::select! {
             () = loses_majority(&parts) => {
@@ -85,7 +86,7 @@ async fn task(parts: &Arc<FollowerParts>) -> Option<(Task, Report)> {
     read.await.flatten()
 }
 
-/// Ends when this node no longer leads, or has not heard a majority for [`HANDOVER_WAIT`].
+/// Completes when this node is no longer the leader, or has not heard from a quorum for [`HANDOVER_WAIT`].
 async fn loses_majority(parts: &FollowerParts) {
     let mut heard = clock::now();
     while leads(parts) {
@@ -100,7 +101,7 @@ async fn loses_majority(parts: &FollowerParts) {
 }
 
 impl Follower {
-    /// Ends when the task has changed.
+    /// Completes when the task has changed.
     async fn is_outdated(&self) {
         while task(&self.parts).await.is_none_or(|(task, _)| task == self.task) {
             sleep(CHECK_EVERY).await;
@@ -111,7 +112,8 @@ impl Follower {
         match self.task.phase {
             Phase::Running => {
                 let _recording = self.parts.follow.changes.record();
-                // Tasks of their own: comparing long lists takes the processor for a while. They end with this one.
+                // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are cancelled with
+                // this one.
                 let mut tasks = JoinSet::new();
                 tasks.spawn(keep_equal::<Theirs>(Arc::clone(&self), self.confirmed.configs));
                 tasks.spawn(keep_equal::<TheirServices>(

@@ -1,4 +1,4 @@
-//! What the leader knows while it follows. The part that another node needs is in the replicated state.
+//! The in-memory sync state of the leader. The part that a successor needs is in the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -11,17 +11,18 @@ use domain::follow::{Agreed, Followed, Note, Removals, ServiceMemory, Side, Targ
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
 
-/// Time after which a config that could not be copied is tried again, unless it changes before. It doubles with each failure.
+/// Initial backoff before a failed config copy is retried, unless the config changes first. It doubles with each
+/// failure.
 const AGAIN_MIN: Duration = Duration::from_secs(1);
-/// The longest of these times.
+/// Maximum backoff.
 const AGAIN_MAX: Duration = Duration::from_mins(1);
-/// Maximum length of a failure in a report, in characters.
+/// Maximum length of a failure message in a report, in characters.
 const FAILURE_MAX: usize = 200;
 
 /// The MD5s of both sides.
 pub(super) type Pair = (Option<Md5>, Option<Md5>);
 
-/// A kind of failures that is replaced as a whole.
+/// A category of failures whose list is replaced as a unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
     Namespaces,
@@ -34,32 +35,32 @@ pub(super) enum Topic {
 /// Why a config could not be copied.
 #[derive(Debug)]
 struct Failure {
-    /// Both sides at that time.
+    /// The MD5s of both sides at the time of the failure.
     pair: Pair,
     why: String,
     at: Instant,
-    /// The pause before the next attempt.
+    /// The backoff before the next attempt.
     pause: Duration,
 }
 
-/// Everything that the leader knows.
+/// The in-memory sync state of the leader.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
-    /// The namespaces that are followed.
+    /// The synced namespaces.
     pub(super) namespaces: BTreeSet<NamespaceId>,
     /// Namespaces that both sides had according to the sync base.
     pub(super) base_namespaces: Vec<NamespaceId>,
     /// Configs that were equal on both sides.
     pub(super) configs: HashMap<ConfigKey, Agreed>,
-    /// What is known of each service.
+    /// The sync state of each service.
     pub(super) services: HashMap<ServiceKey, ServiceMemory>,
-    /// Whether services there are for ephemeral instances, where their lists do not tell.
+    /// Whether each remote service is ephemeral, where the listings do not report it.
     pub(super) kinds: HashMap<ServiceKey, bool>,
     /// Removals of configs, by the side from which they are removed.
     pub(super) config_removals: BothSides<Removals<ConfigKey>>,
-    /// The same for persistent instances.
+    /// Removals of persistent instances, by the side from which they are removed.
     pub(super) persistent_removals: BothSides<Removals<(ServiceKey, Endpoint)>>,
-    /// Removals of copies here.
+    /// Removals of local copies.
     pub(super) copy_removals: Removals<(ServiceKey, Endpoint)>,
     config_failures: HashMap<ConfigKey, Failure>,
     service_failures: HashMap<ServiceKey, String>,
@@ -83,7 +84,7 @@ impl<T> BothSides<T> {
 }
 
 impl Memory {
-    /// Takes over what is remembered in the replicated state.
+    /// Restores a note from the replicated state.
     pub(super) fn restore(&mut self, about: Followed, note: Note) {
         let (service, target, endpoint) = match (about, note) {
             (Followed::Config(key), Note::Agreed { agreed, .. }) => {
@@ -111,7 +112,7 @@ impl Memory {
         self.configs.len().saturating_sub(waiting + failed.count()) as u64
     }
 
-    /// Configs whose removal waits.
+    /// Configs with a pending removal.
     pub(super) fn waiting_configs(&self) -> impl Iterator<Item = ConfigKey> {
         let BothSides { theirs, ours } = &self.config_removals;
         theirs.waiting().chain(ours.waiting()).cloned()
@@ -122,7 +123,7 @@ impl Memory {
         self.config_failures.keys().cloned()
     }
 
-    /// The copies there.
+    /// The copies in the remote registry.
     pub(super) fn copies_there(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         self.services.iter().flat_map(|(service, known)| {
             let copies = known.copies_there();
@@ -130,7 +131,7 @@ impl Memory {
         })
     }
 
-    /// Whether a config could not be copied a moment ago and neither side has changed since.
+    /// Whether copying a config failed recently and neither side has changed since.
     pub(super) fn has_just_failed(&self, key: &ConfigKey, pair: Pair) -> bool {
         let failure = self.config_failures.get(key);
         failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.pause)
@@ -151,14 +152,14 @@ impl Memory {
         self.config_failures.insert(key, failure);
     }
 
-    /// Records that there is nothing left to copy of a config.
+    /// Records that a config is fully synced.
     pub(super) fn config_done(&mut self, key: &ConfigKey) {
         if !self.config_failures.is_empty() {
             self.config_failures.remove(key);
         }
     }
 
-    /// Records why something of a service could not be copied, or that everything was.
+    /// Sets or clears the copy failure of a service.
     pub(super) fn set_service_failure(&mut self, service: &ServiceKey, why: Option<String>) {
         match why {
             Some(why) => self.service_failures.insert(service.clone(), why),
@@ -170,7 +171,7 @@ impl Memory {
         self.service_failures.get(service).cloned()
     }
 
-    /// Replaces the failures of a topic. Each names what it is about.
+    /// Replaces the failures of a topic. Each message names the affected resource.
     pub(super) fn name_failures(&mut self, topic: Topic, failures: Vec<String>) {
         self.other_failures.insert(topic, failures);
     }

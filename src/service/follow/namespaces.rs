@@ -1,4 +1,4 @@
-//! Which namespaces are followed. One that is new on either side is created on the other. None is ever deleted: that
+//! Syncs namespaces. A namespace that is new on either side is created on the other. None is ever deleted, because that
 //! would remove its rules and permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,9 +12,9 @@ use domain::model::NamespaceId;
 use engine::error::Error;
 
 impl Follower {
-    /// The namespaces to follow, sorted. One stays among them when it is deleted or empty: its contents outlast it.
+    /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
     pub(super) async fn namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
-        // Several loops ask. One must not create what another has just seen deleted.
+        // Several loops call this. One must not create a namespace that another has just seen deleted.
         let _alone = self.comparing_namespaces.lock().await;
         let listed = client.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
@@ -68,7 +68,8 @@ impl Follower {
         Ok(memory.namespaces.iter().cloned().collect())
     }
 
-    /// Follows these namespaces from now on: those that are `listed` there, and the `others` if it can have them.
+    /// Adds namespaces to the sync: those that are `listed` in the remote registry, and the `others` if it accepts
+    /// their IDs.
     pub(super) async fn add_namespaces(
         &self,
         client: &mut Client,
@@ -83,7 +84,7 @@ impl Follower {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
-                // Nacos refuses every request for some ids.
+                // Nacos rejects every request for some IDs.
                 Err(ClientError::Refused(why)) => failures.push(format!("namespace {id}: {why}")),
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.memory().namespaces.extend([id]),
@@ -106,13 +107,14 @@ impl Follower {
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
         {
-            // An operator may have been quicker.
+            // An operator may have created it concurrently.
             Ok(()) | Err(Error::NamespaceTaken { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// The namespaces with configs or services here. Applications can use one that nobody has created.
+    /// The namespaces with local configs or services. Applications can use an implicit namespace, which was never
+    /// created.
     pub(super) fn used_here(&self) -> Vec<NamespaceId> {
         let mut used = self.parts.configs.state.config_namespaces();
         let discovery = &self.parts.registry.discovery;
@@ -120,7 +122,7 @@ impl Follower {
         used
     }
 
-    /// Looks for such namespaces there. This takes many requests, so it is done seldom.
+    /// Searches the remote registry for implicit namespaces. This takes many requests, so it runs infrequently.
     pub(super) async fn find_uncreated(&self, client: &mut Client) -> Result<()> {
         if !self.task.namespaces.is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The names that have changed and wait to be compared.
+//! Names that have changed and are waiting to be compared.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -11,10 +11,10 @@ use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::RegistryEvent;
 use domain::state::Event;
 
-/// Maximum number of changed names of one side that wait to be compared. Beyond it, everything is compared.
+/// Maximum number of pending names per side. Above this limit, everything is compared.
 const PENDING_MAX: usize = 20_000;
 
-/// What has changed on this side. It is only recorded while this node follows.
+/// Local changes. They are only recorded while this node runs the sync.
 #[derive(Debug, Default)]
 pub struct Changes {
     is_followed: AtomicBool,
@@ -22,7 +22,7 @@ pub struct Changes {
     pub(super) services: PendingNames<ServiceKey>,
 }
 
-/// Records changes as long as it exists.
+/// Guard that enables recording until it is dropped.
 #[derive(Debug)]
 pub(super) struct Recording<'a>(&'a Changes);
 
@@ -69,7 +69,7 @@ impl Drop for Recording<'_> {
     }
 }
 
-/// What has changed on one side and was not compared yet.
+/// Names that have changed on one side and have not been compared yet.
 #[derive(Debug)]
 pub(super) struct PendingNames<K> {
     names: Mutex<HashSet<K>>,
@@ -106,7 +106,7 @@ impl<K: Eq + Hash> PendingNames<K> {
         self.wake.notify_one();
     }
 
-    /// Waits until something was added or lost. Nothing is missed if the future is dropped.
+    /// Waits until names are added or the set becomes incomplete. Cancel safe.
     pub(super) async fn changed(&self) {
         self.wake.notified().await;
     }
@@ -116,7 +116,7 @@ impl<K: Eq + Hash> PendingNames<K> {
         self.wake.notify_one();
     }
 
-    /// The names that were told since the last time; `None` if some may be missing.
+    /// The names that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
         let names = std::mem::take(&mut *self.names());
         (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)

@@ -1,4 +1,4 @@
-//! Carries out the plans for services: first what changes here, then what changes there.
+//! Executes the sync plans for services: first the local changes, then the remote ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +19,13 @@ use domain::model::{Endpoint, ServiceKey};
 use domain::naming::Sides;
 use domain::state::NAMING_BATCH_MAX;
 
-/// A copy here that is registered, changed or removed.
+/// A local copy to register, update or remove.
 type CopyHere = (ServiceKey, Endpoint, Option<Registered>);
-/// A note of an instance that is stored or removed.
+/// An instance note to store or remove.
 type Noted = (ServiceKey, Target, Endpoint, Option<Note>);
 
 impl Follower {
-    /// Carries out plans. `total` counts all services. Returns the removals that wait.
+    /// Executes plans. `total` counts all services. Returns the pending removals.
     pub(super) async fn carry_out(
         &self,
         pool: &mut Pool,
@@ -48,20 +48,20 @@ impl Follower {
                         .drain(..)
                         .map(|(at, copy)| (service.clone(), at, copy)),
                 ),
-                // The copies stay as they are: they tell what has changed there.
+                // Leave the copies unchanged: they are needed to detect what has changed remotely.
                 Err(error) => self
                     .memory()
                     .set_service_failure(service, Some(error.to_string())),
             }
         }
-        // Copies are registered before others are removed, so that no service is without its instances.
+        // Register copies before removing others, so that no service is left without instances.
         copies.sort_by_key(|(.., copy)| copy.is_none());
         self.store_copies(copies).await?;
         self.change_there(pool, plans).await?;
         Ok(removing)
     }
 
-    /// Leaves in the plans only the removals that are carried out now.
+    /// Keeps only the removals that may be executed now in the plans.
     fn judge_removals(
         &self,
         plans: &mut [(ServiceKey, Plan)],
@@ -129,7 +129,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Sends the requests of some plans, and forgets the copies that have ended.
+    /// Sends the remote requests of some plans, and stops tracking the removed copies.
     pub(super) async fn change_there(
         &self,
         pool: &mut Pool,
@@ -139,7 +139,7 @@ impl Follower {
             !(plan.writes.is_empty() && plan.ended.is_empty() && plan.removed.is_empty())
         });
         if plans.iter().any(|(_, plan)| !plan.ended.is_empty()) {
-            // A beat that is on its way would register the copy again.
+            // A heartbeat in flight would register the copy again.
             drop(self.beating.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
@@ -198,7 +198,7 @@ impl Follower {
         match write.verb {
             Verb::Register => client.register_instance(namespace, &one).await?,
             Verb::Edit => client.change_registered(namespace, &one).await?,
-            // This server would hide these names in the registration, too.
+            // An rnacos server would also hide these keys in the registration.
             Verb::Unmark if product == Product::Own => {}
             Verb::Unmark => {
                 let names = [&BEAT_TIMES[..], &[MARK]].concat();
@@ -206,7 +206,8 @@ impl Follower {
             }
             Verb::Deregister => {
                 if product == Product::RNacos {
-                    // It keeps the metadata of an address, and gives them to the next instance there.
+                    // The remote server keeps the metadata of an address, and applies it to the next instance at that
+                    // address.
                     unmark(&mut one);
                     client.register_instance(namespace, &one).await?;
                 }
@@ -230,7 +231,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Stores notes, first in the log.
+    /// Stores notes, first in the log and then in memory.
     async fn note_instances(&self, notes: Vec<Noted>) -> Result<()> {
         let stored = notes
             .iter()
@@ -251,7 +252,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Removes all copies of some services here.
+    /// Removes all local copies of some services.
     pub(super) async fn remove_copies(&self, services: &BTreeMap<ServiceKey, Sides>) -> Result<()> {
         let mut copies = Vec::new();
         for (service, sides) in services {
@@ -260,7 +261,7 @@ impl Follower {
         self.store_copies(copies).await
     }
 
-    /// Registers, changes and removes copies here.
+    /// Registers, updates and removes local copies.
     async fn store_copies(&self, copies: Vec<CopyHere>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
             let edit = Edit::Copy(part.to_vec());

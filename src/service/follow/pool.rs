@@ -1,4 +1,4 @@
-//! Connections to the followed registry, for requests at the same time.
+//! Connection pool for concurrent requests to the remote registry.
 
 use std::time::Duration;
 
@@ -7,17 +7,17 @@ use client::http::{Limits, Route};
 use client::{Client, ClientError, Login, Product, Transport};
 use domain::follow::Task;
 
-/// Bounds for each request. A beat that takes longer comes too late.
+/// Limits for each request. A heartbeat that takes longer would arrive too late.
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
     answer: Duration::from_secs(10),
     body_bytes: 256 << 20,
 };
 
-/// Number of requests that a loop sends at the same time.
+/// Number of concurrent requests per loop.
 pub(super) const WORKERS: usize = 16;
 
-/// A client for one node of the followed registry. It connects with its first request.
+/// A client for one node of the remote registry. It connects on its first request.
 pub(super) fn client(task: &Task, url: &str) -> Result<Client> {
     let login = match &*task.user {
         "" => Login::None,
@@ -32,21 +32,22 @@ pub(super) fn client(task: &Task, url: &str) -> Result<Client> {
     ))
 }
 
-/// Clients for the node of the followed registry that answers.
+/// Clients for the node of the remote registry that is responding.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pool {
-    /// The first is for single requests, and has the newest login.
+    /// The first client is used for single requests, and has the latest token.
     clients: Vec<Client>,
-    /// A client from before a silence. Its token is tried first: Nacos refuses logins for some seconds after its start.
+    /// A client from before an outage. Its token is tried first, because Nacos rejects logins for a few seconds after
+    /// it starts.
     earlier: Option<Client>,
     /// Position of the node among the addresses of the task.
     node: usize,
-    /// Known while there are clients.
+    /// The remote product. Valid while there are clients.
     pub(super) product: Product,
 }
 
 impl Pool {
-    /// Makes sure that there is a client whose node has answered, and returns it. Tries each node once.
+    /// Returns a client whose node has responded, connecting if needed. Tries each node once.
     pub(super) async fn connect(&mut self, task: &Task) -> Result<&mut Client> {
         let urls: Vec<&str> = task.urls().collect();
         let mut attempts = urls.len();
@@ -55,7 +56,7 @@ impl Pool {
             if let Some(earlier) = &self.earlier {
                 client.log_in_like(earlier);
             }
-            // A node that is starting tells no version, and would be taken for r-nacos.
+            // A starting node reports no version, and would be mistaken for r-nacos.
             let asked = match client.namespaces().await {
                 Ok(_) => client.product().await,
                 Err(error) => Err(error),
@@ -76,7 +77,8 @@ impl Pool {
         self.first()
     }
 
-    /// Gives up the node if it has fallen silent: it may come back in another version. After a refusal, logs in again.
+    /// Drops the node if it is unresponsive, because it may come back with another version. Logs in again after a
+    /// rejection.
     pub(super) fn after(&mut self, error: &FollowError) {
         match error {
             FollowError::Silent(_) if !self.clients.is_empty() => {
@@ -94,7 +96,8 @@ impl Pool {
         self.clients.first_mut().ok_or_else(missing)
     }
 
-    /// Divides work among at most so many clients. They get the login of the first one: servers limit the number of logins.
+    /// Divides work among at most `most` clients. They reuse the token of the first one, because servers rate-limit
+    /// logins.
     pub(super) fn share<'a, T>(&'a mut self, work: &'a [T], most: usize) -> Vec<(&'a mut Client, &'a [T])> {
         let Some(first) = self.clients.first().cloned() else {
             return Vec::new();

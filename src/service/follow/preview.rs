@@ -1,4 +1,5 @@
-//! Computes the first comparison of a task without carrying it out, so that operators see it before anything is written.
+//! Computes the initial sync of a task without executing it, so that operators can review it before anything is
+//! written.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,19 +20,20 @@ use domain::follow::{
 use domain::model::{Endpoint, NamespaceId, ServiceKey, UnknownNamespace};
 use engine::error::Error;
 
-/// The writes of the first comparison.
+/// The writes of the initial sync.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Preview {
-    /// Whether a base tells which side has changed. Without one, everything that only one side has counts as new.
+    /// Whether a sync base shows which side has changed. Without one, everything that exists on only one side counts as
+    /// new.
     pub has_base: bool,
-    /// Writes to the other registry.
+    /// Writes to the remote registry.
     pub there: Vec<PlannedWrite>,
     /// Writes to this cluster.
     pub here: Vec<PlannedWrite>,
-    /// Number of ephemeral instances here that get a copy there.
+    /// Number of local ephemeral instances that will be copied to the remote registry.
     pub copies_there: usize,
-    /// Named namespaces that do not exist there.
+    /// Warnings for requested namespaces that do not exist in the remote registry.
     pub warnings: Vec<String>,
 }
 
@@ -159,7 +161,7 @@ async fn open(parts: &Arc<FollowerParts>, task: &Task) -> Result<Arc<Follower>> 
     Ok(follower.ok_or_else(|| Error::Internal("failed to read the sync base".to_owned()))?)
 }
 
-/// Sets the namespaces to compare, and returns those that were created there.
+/// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.
 pub(super) async fn list_namespaces<K>(
     parts: &FollowerParts,
     task: &Task,

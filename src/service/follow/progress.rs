@@ -1,4 +1,4 @@
-//! Whether the follower's loops get on, and the report that tells all nodes.
+//! Tracks the progress of the sync loops, and reports it to all nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use crate::service::caller::Caller;
 use crate::service::failure_log::FailureLog;
 use engine::clock;
 
-/// Time without progress after which a loop stands still.
+/// Time without progress after which a loop counts as stalled.
 const STANDSTILL: Duration = Duration::from_secs(5);
 /// Interval of the reports.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
-/// The same while somebody waits for the first comparison, and when a problem comes or goes.
+/// Report interval before the first comparison has finished, and when a problem appears or clears.
 const URGENT_EVERY: Duration = Duration::from_secs(1);
 
-/// A loop of the follower.
+/// Identifies a sync loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     Instances,
@@ -29,23 +29,24 @@ pub(super) enum Part {
     Ending,
 }
 
-/// How the loops get on.
+/// Progress of the sync loops.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    /// When each loop that copies last got on. The first lists may take long, so a loop is missing until they are read.
+    /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
+    /// complete.
     moved: BTreeMap<Part, Instant>,
     errors: BTreeMap<Part, FollowError>,
 }
 
 impl Progress {
-    /// Forgets the error of a loop that has nothing to do.
+    /// Clears the error of an idle loop.
     pub(super) fn forget(&mut self, part: Part) {
         self.errors.remove(&part);
     }
 }
 
 impl Follower {
-    /// Records that the other registry has answered, and that a loop has done what there was to do.
+    /// Records that the remote registry has responded, and that a loop has completed its pending work.
     pub(super) fn got_on(&self, part: Part) {
         self.report().heard_ms = clock::wall_ms();
         let mut progress = self.progress();
@@ -57,7 +58,7 @@ impl Follower {
         }
     }
 
-    /// Records why a loop cannot go on at the moment.
+    /// Records why a loop currently cannot continue.
     pub(super) fn failed(&self, part: Part, error: &FollowError) {
         let mut progress = self.progress();
         if matches!(part, Part::Instances | Part::Configs) {
@@ -69,7 +70,7 @@ impl Follower {
         progress.errors.insert(part, error.clone());
     }
 
-    /// Reports to all nodes how far this one is, again and again.
+    /// Periodically reports the progress of this node to all nodes.
     pub(super) async fn keep_reporting(&self) {
         let failures = FailureLog::new("storing the sync progress");
         let mut stored: Option<(Report, Instant)> = None;
@@ -92,7 +93,7 @@ impl Follower {
         }
     }
 
-    /// The report with all that is known now.
+    /// Builds an up-to-date report.
     pub(super) fn current_report(&self) -> Report {
         let mut report = self.report().clone();
         {

@@ -1,5 +1,4 @@
-//! When complete lists of the other registry are read again. They are read beside everything else, so that no change waits
-//! for them.
+//! Schedules full listings of the remote registry. They run in the background, so that no change waits for them.
 
 use std::time::Duration;
 
@@ -8,35 +7,35 @@ use tokio::time::sleep;
 
 use domain::follow::pause;
 
-/// Shortest and longest pause between complete lists while notifications tell of all changes in between. Listing takes a
-/// hundredth of the time, or at most a tenth if the lists are very long.
+/// Minimum and maximum delay between full listings while notifications cover all changes in between. Listing takes 1%
+/// of the time, or at most 10% if the lists are very long.
 const NOTIFIED_PAUSE_MIN: Duration = Duration::from_secs(5);
 const NOTIFIED_PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Time after which removals need another list.
+/// Time after which removals need another listing.
 pub(super) const LISTED_AGAIN: Duration = Duration::from_secs(30);
 
-/// The pauses between complete lists without notifications.
+/// The delays between full listings when there are no notifications.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pauses {
-    /// A pause is this many times as long as the last list took.
+    /// The delay as a multiple of the duration of the last listing.
     pub(super) factor: u32,
-    /// Longest pause.
+    /// Maximum delay.
     pub(super) max: Duration,
 }
 
-/// The plan for complete lists of one kind.
+/// The schedule of full listings for one kind of resource.
 #[derive(Debug, Default)]
 pub(super) struct Relisting {
     wanted: Notify,
 }
 
 impl Relisting {
-    /// Asks for a list as soon as possible.
+    /// Requests a listing as soon as possible.
     pub(super) fn want(&self) {
         self.wanted.notify_one();
     }
 
-    /// Waits until the next list must be read. The last one took this time.
+    /// Waits until the next listing is due. `took` is the duration of the last one.
     pub(super) async fn rest(&self, took: Duration, pauses: Pauses, is_notified: bool) {
         let pause = match is_notified {
             true => (took * 99)
@@ -45,7 +44,7 @@ impl Relisting {
             false => pause(took, Duration::ZERO, pauses.factor, pauses.max),
         };
         let wanted = async {
-            // Lists never take more than half of the time.
+            // Listing never takes more than half of the time.
             sleep(took.min(pause)).await;
             self.wanted.notified().await;
         };

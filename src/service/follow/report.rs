@@ -1,4 +1,4 @@
-//! How far the follower is. The leader writes it to the replicated state, so that every node can show it.
+//! The sync progress report. The leader writes it to the replicated state, so that every node can show it.
 
 use std::collections::BTreeSet;
 
@@ -6,78 +6,79 @@ use serde::{Deserialize, Serialize};
 
 use domain::follow::{Judged, TEXT_BYTES_MAX};
 
-/// Time after which copies here count as stale if the other registry does not answer, ms.
+/// Time without a response from the remote registry after which local copies count as stale, in milliseconds.
 const STALE_MS: i64 = 30_000;
 /// Maximum number of names in each list.
 pub(super) const NAMES_MAX: usize = 100;
 
-/// How far the follower is.
+/// Progress of the sync.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Report {
-    /// The node that follows.
+    /// The node that runs the sync.
     pub node: u64,
-    /// Time at which it began, ms since 1970.
+    /// Start time, as Unix time in milliseconds.
     pub since_ms: i64,
-    /// Time of the last answer of the other registry, ms since 1970; 0: none.
+    /// Time of the last response from the remote registry, as Unix time in milliseconds; 0 if there was none.
     pub heard_ms: i64,
-    /// Beginning of the last complete comparison of the configs, ms since 1970; 0: none.
+    /// Start of the last full comparison of configs, as Unix time in milliseconds; 0 if there was none.
     pub configs_ms: i64,
-    /// The same for instances.
+    /// Start of the last full comparison of instances, in the same format.
     pub instances_ms: i64,
     /// Number of configs that are equal on both sides.
     pub configs: u64,
-    /// Number of copies of their instances here.
+    /// Number of local copies of remote instances.
     pub copies_here: u64,
-    /// Number of copies of our instances there.
+    /// Number of remote copies of local instances.
     pub copies_there: u64,
-    /// Number of instances that applications have registered there.
+    /// Number of instances that applications have registered in the remote registry.
     pub registered_there: u64,
-    /// Number of instances that applications have registered here.
+    /// Number of instances that applications have registered in this cluster.
     pub registered_here: u64,
-    /// Removals of configs that are not carried out yet.
+    /// Pending removals of configs.
     pub config_removals: Removing,
-    /// The same for instances.
+    /// Pending removals of instances.
     pub instance_removals: Removing,
-    /// Why the other registry cannot be followed at the moment; empty if it can.
+    /// The error that currently prevents syncing; empty if there is none.
     pub error: String,
-    /// Whether waiting does not help against that.
+    /// Whether the error requires operator action.
     pub needs_operator: bool,
-    /// Time for which copying has stood still, ms; 0 below five seconds.
+    /// Time for which copying has been stalled, in milliseconds; 0 below five seconds.
     pub standstill_ms: u64,
-    /// Number of services and configs of which applications have got something else on the two sides for ten seconds.
+    /// Number of services and configs for which applications have received different data on the two sides for ten
+    /// seconds.
     pub difference_count: u64,
-    /// The first of them, each with the reason.
+    /// The first of these differences, each with its reason.
     pub differences: Vec<String>,
-    /// The cluster that follows the other registry instead of this one; empty if none does.
+    /// The cluster that syncs with the remote registry instead of this one; empty if there is none.
     pub displaced_by: String,
     /// What could not be copied, and why.
     pub failures: Vec<String>,
-    /// Kinds of things that are never copied, and why.
+    /// Kinds of resources that are never copied, and why.
     pub left_out: Vec<String>,
-    /// What a successor must know. Operators do not get it.
+    /// State for the next leader. Not shown to operators.
     #[serde(skip_serializing_if = "Kept::is_empty")]
     pub(super) kept: Kept,
 }
 
-/// What a successor must know of the other registry as a whole.
+/// State about the remote registry that the next leader needs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Kept {
-    /// Id of the cluster at the other site; empty until it is known.
+    /// ID of the cluster at the other site; empty until it is known.
     pub(super) site: String,
-    /// Another cluster that answers in its place.
+    /// Set if a different cluster now responds at the site's address.
     pub(super) restored: Option<Restored>,
-    /// Namespaces that both sides have had. One that a side lacks was deleted there.
+    /// Namespaces that have existed on both sides. If one is missing on a side, it was deleted there.
     pub(super) namespaces: BTreeSet<String>,
 }
 
-/// A cluster that answers in the place of the other site.
+/// A different cluster that responds at the address of the other site.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Restored {
-    /// Id of the cluster.
+    /// ID of the cluster.
     pub(super) site: String,
-    /// How often operators had confirmed by then. The next confirmation accepts it.
+    /// Number of operator confirmations at the time of detection. The next confirmation accepts the cluster.
     pub(super) confirmed: u64,
 }
 
@@ -87,13 +88,13 @@ impl Kept {
     }
 }
 
-/// Numbers of removals that are not carried out yet.
+/// Numbers of pending removals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Removing {
-    /// They wait for another list.
+    /// Removals that are waiting for another listing.
     pub waiting: u64,
-    /// An operator must confirm them.
+    /// Removals that an operator must confirm.
     pub unconfirmed: u64,
 }
 
@@ -109,7 +110,7 @@ impl Removing {
 }
 
 impl Report {
-    /// Number of removals that are not carried out yet.
+    /// Number of pending removals.
     pub(super) fn removals(&self) -> u64 {
         self.config_removals.sum() + self.instance_removals.sum()
     }
@@ -119,7 +120,7 @@ impl Report {
         serde_json::from_str(text).unwrap_or_default()
     }
 
-    /// The text to store. The longest lists are shortened until it fits.
+    /// Serializes the report for storage. The longest lists are truncated until it fits.
     pub(super) fn to_stored(&self) -> String {
         let mut report = self.clone();
         loop {
@@ -142,7 +143,7 @@ impl Report {
         }
     }
 
-    /// Whether operators would learn nothing urgent from a newer report.
+    /// Whether a newer report has the same problems as this one, so that it need not be published urgently.
     pub(super) fn has_problems_of(&self, newer: &Report) -> bool {
         (self.standstill_ms > 0) == (newer.standstill_ms > 0)
             && (&self.error, &self.differences, &self.failures)
@@ -150,14 +151,14 @@ impl Report {
             && (self.removals(), &self.kept) == (newer.removals(), &newer.kept)
     }
 
-    /// Time since both sides were compared completely, ms.
+    /// Time since the last full comparison of both sides, in milliseconds.
     pub(super) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
         let compared_ms = self.configs_ms.min(self.instances_ms);
         (compared_ms > 0).then(|| (now_ms - compared_ms).max(0))
     }
 
-    /// Number of copies here that may be outdated, because the other registry does not answer. Configs count if they are
-    /// read-only copies.
+    /// Number of local copies that may be stale because the remote registry does not respond. Includes configs if they
+    /// are read-only copies.
     pub(super) fn stale(&self, is_read_only: bool, now_ms: i64) -> u64 {
         if now_ms - self.heard_ms <= STALE_MS {
             return 0;

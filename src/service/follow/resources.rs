@@ -1,7 +1,7 @@
-//! Copies the published versions of prompts and skills from the other registry, and names what stays behind.
+//! Copies the published versions of prompts and skills from the remote registry, and lists what is not copied.
 //!
-//! Nothing is remembered of them, so a removal cannot be told from an addition on the other side. Therefore nothing is
-//! removed, and nothing is written there.
+//! No sync state is kept for them, so a removal cannot be distinguished from an addition on the other side. Therefore
+//! nothing is removed, and nothing is written to the remote registry.
 
 use super::error::{FollowError, Result, of_one};
 use super::follower::Follower;
@@ -15,7 +15,7 @@ use domain::kinds::Copier;
 use domain::model::NamespaceId;
 use migration::left_behind;
 
-/// What stays behind in every namespace of a Nacos or r-nacos.
+/// Describes what is never copied from a Nacos or r-nacos namespace.
 const LEFT_IN_NACOS: &str =
     "gray versions, config history, service settings: use `rnacos import` to copy them";
 
@@ -93,8 +93,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Adds a version here. A read-only copy also takes over the state, labels and settings of one that is here. No
-    /// content is replaced: no history would keep it.
+    /// Adds a version locally. For a read-only copy, also updates the state, labels and settings of an existing
+    /// version. Content is never replaced, because no history would keep it.
     async fn copy_version(&self, client: &mut Client, mut copy: VersionCopy) -> Result<()> {
         let (resources, overwrites) = (&self.parts.resources, self.task.is_read_only);
         match resources.differences(&copy, copy.md5)? {

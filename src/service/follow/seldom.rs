@@ -1,5 +1,5 @@
-//! The loop for what no notification tells and what takes many requests: namespaces that nobody has created, variants,
-//! attributes of read-only copies, prompts and skills.
+//! The slow sync loop, for data that has no notifications and takes many requests to read: implicit namespaces, gray
+//! versions, attributes of read-only copies, prompts and skills.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -13,15 +13,15 @@ use super::pool::Pool;
 use super::variants::Known;
 use engine::clock;
 
-/// Shortest pause between two looks.
+/// Minimum delay between two passes.
 const PAUSE: Duration = Duration::from_secs(10);
-/// Longest pause, unless a look takes longer.
+/// Maximum delay, unless a pass takes longer.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
-/// Between these, a pause is this many times as long as the look before it.
+/// Within these bounds, the delay is this multiple of the duration of the previous pass.
 const PAUSE_FACTOR: u32 = 9;
 
 impl Follower {
-    /// Looks until the future is dropped.
+    /// Runs the slow sync until the future is dropped.
     pub(super) async fn look_seldom(&self) {
         let (mut pool, mut equal_variants) = (Pool::default(), HashSet::new());
         loop {
@@ -31,7 +31,7 @@ impl Follower {
                     .clamp(PAUSE, PAUSE_MAX)
                     .max(began.elapsed()),
                 Err(error) => {
-                    // The other loops report a registry that does not answer.
+                    // The other loops report an unresponsive registry.
                     tracing::debug!(%error, "failed to compare gray versions, prompts and skills; will retry");
                     pool.after(&error);
                     PAUSE

@@ -10,13 +10,13 @@ use domain::follow::{Listed, Made, Registered, There};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Instance, Sides};
 
-/// Metadata by which a copy there is recognized. Its value is the id of the cluster that made it.
+/// Metadata key that marks a remote copy. Its value is the ID of the cluster that created the copy.
 pub(super) const MARK: &str = "rnacos.follow";
 /// Number of services that are read under one lock of the registry.
 const READ_TOGETHER: usize = 16;
 
 impl Follower {
-    /// Everything that the other registry lists in a namespace.
+    /// All services that the remote registry lists in a namespace.
     pub(super) async fn list_there(
         &self,
         client: &mut Client,
@@ -40,7 +40,8 @@ impl Follower {
         Ok(found)
     }
 
-    /// Some services of the other registry, in this order. Nacos refuses to be asked for some names; these are `None`.
+    /// Reads services from the remote registry, in the given order. Nacos rejects queries for some names; these yield
+    /// `None`.
     pub(super) async fn read_there(
         &self,
         client: &mut Client,
@@ -71,7 +72,7 @@ impl Follower {
     ) -> Result<There> {
         let mut there = There::default();
         let Some(first) = listed.first().filter(|_| service.is_storable()) else {
-            // A service that is empty may be used for the other kind later.
+            // An empty service may later be used for the other kind of instance.
             self.memory().kinds.remove(service);
             return Ok(there);
         };
@@ -83,7 +84,7 @@ impl Follower {
             None => {
                 let id = service.namespace_id();
                 let Some(is_ephemeral) = client.is_ephemeral(id.as_public_str(), first).await? else {
-                    // It is gone by now.
+                    // The service has been deleted in the meantime.
                     return Ok(there);
                 };
                 self.memory().kinds.insert(service.clone(), is_ephemeral);
@@ -106,14 +107,14 @@ impl Follower {
                 false => drop(there.persistent.insert(endpoint, registered)),
             }
         }
-        // Servers list the same instances in another order each time.
+        // Servers list the same instances in a different order each time.
         there
             .ephemeral
             .sort_by(|one, other| one.endpoint.cmp(&other.endpoint));
         Ok(there)
     }
 
-    /// The content of an instance there without the mark of a copy, and who has registered it.
+    /// The content of a remote instance without the copy marker, and its origin.
     pub(super) fn read(&self, instance: FullInstance) -> (Registered, Made) {
         let mut metadata = instance.metadata;
         let made = match metadata.remove(MARK) {
@@ -139,7 +140,7 @@ impl Follower {
         (registered, made)
     }
 
-    /// These services here, with everyone who has registered their instances.
+    /// The local state of these services, including the owners of their instances.
     pub(super) fn sides_of<'a>(
         &self,
         names: impl IntoIterator<Item = &'a ServiceKey>,
@@ -156,7 +157,7 @@ impl Follower {
         found
     }
 
-    /// All services here, with everyone who has registered their instances.
+    /// All local services, including the owners of their instances.
     pub(super) fn list_here(&self) -> BTreeMap<ServiceKey, Sides> {
         let mut found = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
@@ -178,18 +179,18 @@ impl Follower {
         found
     }
 
-    /// Marks an instance as a copy of this cluster.
+    /// Marks an instance as a copy made by this cluster.
     pub(super) fn mark(&self, copy: &mut FullInstance) {
         copy.metadata.insert(MARK.to_owned(), self.cluster().to_owned());
     }
 }
 
-/// Whether an instance there has the mark of the cluster with this id.
+/// Whether a remote instance has the marker of the cluster with this ID.
 pub(super) fn has_mark(instance: &FullInstance, cluster: &str) -> bool {
     instance.metadata.get(MARK).is_some_and(|made| made == cluster)
 }
 
-/// Replaces the mark by one that says that the copy has ended.
+/// Replaces the marker with one that shows that the copy was removed.
 pub(super) fn unmark(copy: &mut FullInstance) {
     copy.metadata.insert(MARK.to_owned(), String::new());
 }

@@ -1,7 +1,7 @@
-//! Another site: a cluster of ours, of whose namespaces this one has read-only copies.
+//! Replication from another site: an rnacos cluster, of whose namespaces this one keeps read-only copies.
 //!
-//! Applications here read the configs of the other site, and find its instances beside their own. Nothing is written there.
-//! What belongs to the other site can be changed only there: `ReplicatedLog` refuses it here.
+//! Local applications read the configs of the other site, and discover its instances alongside local ones. Nothing is
+//! written to the other site. Its data can only be changed there; `ReplicatedLog` rejects local changes.
 
 use http::Method;
 use serde::{Deserialize, Serialize};
@@ -11,14 +11,14 @@ use super::{Follow, Task};
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 
-/// The route by which a site tells [`Site`].
+/// The route that returns [`Site`].
 const ROUTE: &str = "/v3/console/rnacos/follow/site";
 
-/// What a cluster tells another one that copies from it.
+/// The information that a cluster provides to a cluster that copies from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Site {
-    /// Id of the cluster.
+    /// ID of the cluster.
     pub cluster_id: String,
     /// The cluster's namespaces that are read-only copies.
     pub copies: Vec<Copied>,
@@ -28,14 +28,14 @@ pub struct Site {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Copied {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub namespace_id: String,
     /// Address of the site to which it belongs.
     pub from: String,
 }
 
 impl Follow {
-    /// What other sites must know of this cluster.
+    /// Returns the site information of this cluster.
     pub fn site(&self) -> Site {
         let task = self.state.follows().filter(|task| task.is_read_only);
         let copies = task.iter().flat_map(|task| {
@@ -50,7 +50,7 @@ impl Follow {
         }
     }
 
-    /// Address of the followed registry, which operators see beside copies of its instances.
+    /// Address of the remote registry, which is shown to operators next to copies of its instances.
     pub fn address(&self) -> Option<String> {
         self.state.follows().map(|task| task.address())
     }
@@ -66,10 +66,10 @@ async fn ask(client: &mut Client) -> client::Result<Site> {
     serde_json::from_value(answer).map_err(|error| ClientError::Refused(error.to_string()))
 }
 
-/// Makes sure that the cluster `id` can copy the namespaces of a task. Returns the id of the other site.
+/// Checks that the cluster `id` can copy the namespaces of a task. Returns the ID of the other site.
 ///
 /// # Errors
-/// The other registry does not answer, is not a cluster of this version, or does not own a namespace.
+/// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.
 pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<String> {
     let wrong = |why: String| Err(FollowError::NeedsOperator(why));
     if task.namespaces.is_empty() {

@@ -1,4 +1,4 @@
-//! Numbers of instances. They are kept for each service, so that a change does not count everything again.
+//! Instance counts. They are kept per service, so that a change does not require a full recount.
 
 use std::collections::HashMap;
 
@@ -6,20 +6,20 @@ use domain::follow::Plan;
 use domain::model::ServiceKey;
 use domain::naming::Sides;
 
-/// Numbers of instances.
+/// Instance counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tally {
-    /// Copies here.
+    /// Local copies.
     pub(super) copies: u64,
-    /// Registered here by applications.
+    /// Registered locally by applications.
     pub(super) here: u64,
-    /// Registered there by applications.
+    /// Registered remotely by applications.
     pub(super) there: u64,
-    /// Persistent instances here.
+    /// Local persistent instances.
     pub(super) persistent: u64,
 }
 
-/// The numbers of all services.
+/// The counts of all services.
 #[derive(Debug, Default)]
 pub(super) struct Tallies {
     services: HashMap<ServiceKey, Tally>,
@@ -27,7 +27,7 @@ pub(super) struct Tallies {
 }
 
 impl Tallies {
-    /// Counts a service anew.
+    /// Recounts a service.
     pub(super) fn set(&mut self, service: &ServiceKey, ours: &Sides, plan: &Plan) {
         let now = Tally {
             copies: ours.copies.len() as u64,
@@ -47,7 +47,7 @@ impl Tallies {
         total.persistent = total.persistent + now.persistent - before.persistent;
     }
 
-    /// The numbers of all services together.
+    /// The totals over all services.
     pub(super) fn total(&self) -> Tally {
         self.total
     }

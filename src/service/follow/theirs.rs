@@ -1,38 +1,38 @@
-//! The configs of the other registry, as far as this node has read them.
+//! The configs of the remote registry, as last read by this node.
 
 use std::collections::BTreeMap;
 
 use super::keys::MARKER;
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
-/// All configs of the followed namespaces.
+/// All remote configs in the synced namespaces.
 #[derive(Debug, Default)]
 pub(super) struct Theirs {
-    /// By the id of their namespace.
+    /// Keyed by namespace ID.
     lists: BTreeMap<Box<str>, List>,
 }
 
 /// The configs of a namespace.
 #[derive(Debug, Default)]
 struct List {
-    /// MD5s of the configs there. Those that are not followed have none.
+    /// MD5s of the remote configs; `None` for those that are not synced.
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
-    /// Number of configs that the registry counts besides these.
+    /// Number of configs that the registry counts in addition to these.
     others: i64,
-    /// Number of those that were new or missing when they were last counted.
+    /// Unexplained difference in the number of configs at the last count.
     unexplained: i64,
 }
 
-/// What a count of the configs of a namespace says.
+/// Result of comparing the remote config count of a namespace with the known configs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Counted {
-    /// Nothing is missing here.
+    /// The count matches.
     Same,
-    /// There are so many new configs.
+    /// There are this many new configs.
     New(usize),
-    /// Another number than known, for the first time.
+    /// The count differs for the first time.
     Different,
-    /// The same as [`Counted::Different`], and it was so the last time, too. Only a complete list can help.
+    /// Like [`Counted::Different`], but the previous count differed too. A full listing is needed.
     StillDifferent,
 }
 
@@ -45,22 +45,22 @@ impl Theirs {
         }
     }
 
-    /// The followed namespaces.
+    /// The synced namespaces.
     pub(super) fn namespaces(&self) -> Vec<NamespaceId> {
         self.lists.keys().map(|id| NamespaceId::new(id)).collect()
     }
 
-    /// Whether a config belongs to a followed namespace.
+    /// Whether a config belongs to a synced namespace.
     pub(super) fn covers(&self, key: &ConfigKey) -> bool {
         self.lists.contains_key(key.namespace())
     }
 
-    /// The MD5 of a config; `None` if it does not exist there.
+    /// The MD5 of a config; `None` if it does not exist in the remote registry.
     pub(super) fn md5(&self, key: &ConfigKey) -> Option<Md5> {
         *self.lists.get(key.namespace())?.md5s.get(key)?
     }
 
-    /// All configs that are followed.
+    /// All synced configs.
     pub(super) fn configs(&self) -> impl Iterator<Item = (&ConfigKey, Md5)> {
         let all = self.lists.values().flat_map(|list| &list.md5s);
         all.filter_map(|(key, md5)| Some((key, (*md5)?)))
@@ -87,14 +87,14 @@ impl Theirs {
         list.into_iter().flat_map(|list| list.md5s.keys()).collect()
     }
 
-    /// Notes how many configs the registry counted before its complete list was read.
+    /// Records the config count that the registry reported before its full listing was read.
     pub(super) fn set_count(&mut self, namespace: &NamespaceId, count: u64) {
         if let Some(list) = self.lists.get_mut(namespace.as_str()) {
             list.others = count.cast_signed() - list.md5s.len() as i64;
         }
     }
 
-    /// Compares a new count with what is known.
+    /// Compares a new count with the known configs.
     pub(super) fn count(&mut self, namespace: &NamespaceId, count: u64) -> Counted {
         let Some(list) = self.lists.get_mut(namespace.as_str()) else {
             return Counted::Same;
@@ -109,7 +109,7 @@ impl Theirs {
         }
     }
 
-    /// Takes over the counts of a newer complete list. Returns the names of which it says something else.
+    /// Adopts the counts of a newer full listing. Returns the names on which it disagrees.
     pub(super) fn changed_in(&mut self, newer: &Theirs) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         for (id, list) in &mut self.lists {
@@ -129,7 +129,7 @@ impl Theirs {
     }
 }
 
-/// The marker is different on both sides.
+/// The marker config is not synced, because it differs between the two sides.
 pub(super) fn is_followed(key: &ConfigKey) -> bool {
     key.is_storable() && !(key.data_id() == MARKER.2 && key.group() == MARKER.1)
 }

@@ -1,4 +1,4 @@
-//! Variants of configs are not copied, so those here are watched: they hide the config from some clients.
+//! Gray versions are not copied, so local ones are monitored: they override the synced config for some clients.
 
 use std::collections::HashSet;
 
@@ -11,12 +11,12 @@ use client::Client;
 use domain::config::Variant;
 use domain::model::{ConfigKey, Md5};
 
-/// A variant here: its config, its name and the MD5 of its content.
+/// A local gray version: its config, its name and the MD5 of its content.
 pub(super) type Known = (ConfigKey, Box<str>, Md5);
 
 impl Follower {
-    /// Names the variants here that the other registry lacks. One that was `equal` before was stopped there, and is stopped
-    /// here, too.
+    /// Reports the local gray versions that are missing in the remote registry. One that was `equal` before was stopped
+    /// remotely, and is stopped locally too.
     pub(super) async fn compare_variants(
         &self,
         client: &mut Client,

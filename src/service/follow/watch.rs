@@ -1,5 +1,5 @@
-//! Notifications from the other registry, as SDKs get them over gRPC. A task of its own keeps the connections, so that no
-//! change waits for them.
+//! Receives notifications from the remote registry over gRPC, as SDKs do. A separate task maintains the connections, so
+//! that no change waits for them.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -20,35 +20,35 @@ use client::{Asker, Client, ClientError, ConfigName, FOLLOWER, Module, News, Pro
 use domain::follow::Task;
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 
-/// Maximum number of names of a connection. Servers have limits for each client.
+/// Maximum number of names per connection. Servers enforce per-client limits.
 const NAMES_MAX: usize = 50_000;
-/// Number of names that are asked about together.
+/// Number of names that are subscribed in one batch.
 const ASKED_TOGETHER: usize = 1_000;
-/// Shortest pause after a connection has ended or failed.
+/// Minimum delay before reconnecting after a connection has closed or failed.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Namespace, group and name of a service that does not exist. Followers subscribe to it, so that they are known in the lists of
-/// subscribers.
+/// Namespace, group and name of a service that does not exist. Sync connections subscribe to it, so that they can be
+/// recognized in subscriber lists.
 pub(super) const FOLLOWERS: (&str, &str, &str) = (NamespaceId::PUBLIC, "DEFAULT_GROUP", "rnacos.follow");
 
-/// A name with the version that was read of it. Services have none.
+/// A name to subscribe to, with the version that was last read. Services have no version.
 type Wish<K> = (K, Option<Md5>);
 
-/// A name about which there are notifications.
+/// A name that can be watched for notifications.
 pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
-    /// What its connections are for.
+    /// The SDK module that its connections report.
     const MODULE: Module;
 
     /// The name that a notification is about. Notifications about services do not contain the namespace.
     fn named_in(news: News) -> Option<Self>;
-    /// Asks for notifications. Returns the names that may have changed since they were read.
+    /// Subscribes to notifications. Returns the names that may have changed since they were read.
     fn ask(asker: Asker, wishes: &[Wish<Self>]) -> impl Future<Output = client::Result<Vec<Self>>> + Send;
 }
 
 /// The notifications about names of one kind.
 #[derive(Debug)]
 pub(super) struct Watch<K> {
-    /// What has changed there. It is incomplete when a connection has ended; all names must then be wished for again.
+    /// Remote changes. The set is incomplete after a connection has closed; all names must then be subscribed again.
     pub(super) pending: PendingNames<K>,
     wishes: Mutex<HashMap<K, Option<Md5>>>,
     wished: Notify,
@@ -69,18 +69,18 @@ impl<K> Default for Watch<K> {
     }
 }
 
-/// The connections, and which names they were asked about.
+/// The connections, and the names that each is subscribed to.
 struct Connections<K> {
-    /// Each with the number of its names.
+    /// Each connection with its number of names.
     askers: Vec<(Asker, usize)>,
     known: HashMap<K, usize>,
-    /// They return why their connection has ended.
+    /// Receiver tasks, which return the reason why their connection closed.
     receivers: JoinSet<ClientError>,
 }
 
 impl<K: Watched> Watch<K> {
-    /// Asks for notifications about these names. For a config, it also tells which version was read: some servers repeat a
-    /// notification until then.
+    /// Requests notifications for these names. For a config, also reports the version that was read, because some
+    /// servers repeat a notification until then.
     pub(super) fn wish(&self, wishes: impl IntoIterator<Item = Wish<K>>) {
         self.wishes().extend(wishes);
         self.wished.notify_one();
@@ -90,24 +90,24 @@ impl<K: Watched> Watch<K> {
         self.wishes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the other registry sends notifications.
+    /// Whether the remote registry is sending notifications.
     pub(super) fn is_connected(&self) -> bool {
         self.is_connected.load(Ordering::Acquire)
     }
 
-    /// Number of the present contact, if a restart of the other registry would end it. Nacos 1 has no gRPC, but it is asked
-    /// each second and needs much longer to start.
+    /// Number of the current contact period, if a restart of the remote registry would end it. Nacos 1 has no gRPC, but
+    /// it is polled every second and takes much longer to start.
     pub(super) fn contact(&self, product: Product) -> Option<u64> {
         let breaks = self.breaks.load(Ordering::Acquire);
         (self.is_connected() || product == Product::Nacos1).then_some(breaks)
     }
 
-    /// Records that the other registry may have restarted.
+    /// Records that the remote registry may have restarted.
     pub(super) fn break_contact(&self) {
         self.breaks.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Keeps connections until the future is dropped.
+    /// Maintains the connections until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, task: Task) {
         let (mut pool, mut is_logged) = (Pool::default(), false);
         loop {
@@ -183,7 +183,7 @@ impl<K: Watched> Watch<K> {
         Ok(())
     }
 
-    /// Asks for what was wished, each name on its connection. Returns the names that must be read again.
+    /// Subscribes to the requested names, each on its connection. Returns the names that must be read again.
     async fn grant(
         self: &Arc<Self>,
         client: &mut Client,
@@ -286,7 +286,7 @@ async fn subscribe(mut asker: Asker, wishes: &[Wish<ServiceKey>]) -> client::Res
         let key = (namespace.as_public_str(), service.group(), service.name());
         match asker.to_service(key).await {
             Ok(_) => {}
-            // Nacos has names that it does not accept over gRPC.
+            // Nacos rejects some of its own names over gRPC.
             Err(ClientError::Refused(why)) => {
                 tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only by polling full lists");
             }

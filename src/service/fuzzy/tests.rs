@@ -114,7 +114,7 @@ async fn what_comes_and_goes_is_told_once_and_as_it_is_when_it_is_sent() {
     ack(&mut teller, &there, pushes.remove(0));
     let mut pushes = sent(&mut teller, &there);
     assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), false));
-    // A repeated push reports the present state.
+    // A retried push reports the current state.
     let (subject, _, notified) = pushes.remove(0);
     assert_eq!(teller.ended(&subject, notified, false, |_| false), Failed::Rests);
     there.insert(key("b"));
@@ -157,7 +157,7 @@ async fn a_replaced_state_is_compared_with_what_the_client_knows() {
     assert_eq!(notified, [change("a", false), change("c", true)]);
 }
 
-/// A name that the client may no longer read was not deleted, so it is not told of that.
+/// A name that the client may no longer read was not deleted, so no deletion is pushed.
 #[tokio::test(start_paused = true)]
 async fn names_that_the_client_may_not_read_are_left_out_until_it_may() {
     let mut teller = Teller::default();

@@ -23,14 +23,14 @@ pub trait Watchable: Named {
     /// The watches of patterns on this node.
     fn push(services: &Services) -> &Arc<FuzzyPush<Self>>;
 
-    /// The name in permissions.
+    /// The resource that permissions are checked against.
     fn resource(&self) -> Resource<'_>;
 
     /// True if the name exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
-    /// The names that match a pattern; if there are more than allowed, one more than allowed. It may take long and must
-    /// be called where blocking is allowed.
+    /// The names that match a pattern, up to one more than the limit. This may take long and must be called where
+    /// blocking is allowed.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
     /// Waits until this node knows at least what a client could know at that moment.

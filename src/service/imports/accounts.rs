@@ -1,4 +1,4 @@
-//! Users, roles and permissions of other registries.
+//! Imports users, roles and permissions.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,10 +11,10 @@ use crate::service::access::accounts::check_name;
 use domain::access::{Actions, DirectoryRefusal, Edit, PasswordHash};
 use engine::error::{Error, Result};
 
-/// Begin of the names of users that Nacos creates when somebody logs in over LDAP.
+/// Prefix of the names of users that Nacos creates for LDAP logins.
 const LDAP_PREFIX: &str = "LDAP_";
 
-/// Users and roles that do not exist only because the import is a dry run.
+/// Users and roles that a dry run would have created.
 #[derive(Debug, Default)]
 pub struct Foreseen {
     users: Mutex<HashSet<String>>,
@@ -26,7 +26,7 @@ fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
 }
 
 impl Access {
-    /// Takes over a user with the hash of the password.
+    /// Imports a user with the password hash.
     pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<Imported> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
@@ -39,7 +39,7 @@ impl Access {
         let here = directory.user(&it.user);
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
-            // Whoever imports could not log in any more.
+            // Otherwise the importing user could no longer log in.
             return Ok(Imported::new(Outcome::Equal, "your own password is not changed"));
         }
         let differences = here.map(|_| match is_other {
@@ -70,13 +70,13 @@ impl Access {
             lock(&options.foreseen.users).insert(it.user.clone());
         }
         if is_guessable.unwrap_or(false) {
-            // So are the first users of older versions of Nacos and r-nacos.
+            // This is the case for the default users of older Nacos and r-nacos versions.
             "the password is the same as the username: change it".clone_into(&mut done.why);
         }
         Ok(done)
     }
 
-    /// Gives a user a role that the user has elsewhere.
+    /// Imports a role binding.
     pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<Imported> {
         check_name("role", &it.role)?;
         let directory = self.directory();
@@ -97,7 +97,7 @@ impl Access {
         options.write(Outcome::Created, write).await
     }
 
-    /// Gives a role a permission that it has elsewhere.
+    /// Imports a permission of a role.
     pub(super) async fn import_permission(
         &self,
         it: &Permission,
@@ -106,7 +106,7 @@ impl Access {
         check_name("resource", &it.resource)?;
         let actions = Actions::parse(&it.action)
             .ok_or_else(|| Error::Invalid(format!("invalid action '{}': expected r, w or rw", it.action)))?;
-        // Older versions of Nacos write the default namespace as an empty text.
+        // Older versions of Nacos write the default namespace as an empty string.
         let resource = match it.resource.strip_prefix(':') {
             Some(rest) => format!("public:{rest}"),
             None => it.resource.clone(),

@@ -1,4 +1,4 @@
-//! Configs of other registries, with their history and variants.
+//! Imports configs, with their history and gray versions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use engine::error::{Error, Result};
 /// MD5 that no content has: the config is only written if it does not exist.
 const NEW: &str = "0";
 
-/// Number of the newest changes of a config among which that of its beta variant is looked for.
+/// Number of recent changes of a config that are searched for the change of its beta version.
 const CHANGES_SEARCHED: usize = 100;
 
-/// What differs from the version that is here; `None` if there is none.
+/// The differences from the local version; `None` if there is no local version.
 fn differences(here: Option<(Md5, Attributes)>, content: &str, wanted: &Attributes) -> Option<String> {
     let (md5, known) = here?;
     let text = (md5 != Md5::of(content.as_bytes())).then_some("text");
@@ -41,7 +41,7 @@ fn name(config: &Config) -> Name<'_> {
 }
 
 impl Configs {
-    /// MD5 of the config's text; `None` if there is no such config.
+    /// MD5 of the config's content; `None` if there is no such config.
     pub(super) fn md5_of(&self, it: &migration::item::Name) -> Option<String> {
         let name = Name {
             namespace: Some(&it.namespace),
@@ -52,7 +52,7 @@ impl Configs {
         Some(entry.md5.to_string())
     }
 
-    /// The names of all configs in these namespaces. Blocks.
+    /// The names of all configs in these namespaces. Blocks the thread.
     pub(super) fn names_in(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::Name> {
         let mut names = Vec::new();
         for id in namespaces {
@@ -63,7 +63,7 @@ impl Configs {
         names
     }
 
-    /// Takes over a config. A beta variant from an earlier import counts as a difference if the source has stopped it.
+    /// Imports a config. A beta version from an earlier import counts as a difference if the source has stopped it.
     pub(super) async fn import_config(&self, it: Config, options: &ImportOptions) -> Result<Imported> {
         let (key, has_no_beta) = (name(&it).key()?, it.has_no_beta);
         let done = self.import_formal(it, options).await?;
@@ -90,7 +90,7 @@ impl Configs {
         Ok(Imported::new(outcome, notes.collect::<Vec<_>>().join("; ")))
     }
 
-    /// The beta variant of a config, if an import has published it last.
+    /// The beta version of a config, if it was last published by an import.
     async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::Variant>> {
         if self.beta(key).is_none() {
             return Ok(None);
@@ -115,7 +115,7 @@ impl Configs {
         let key = name(&it).key()?;
         let here = self.state.get(&key);
         let known = here.as_ref().map(|entry| Attributes::from(&*entry.attributes));
-        // A source that does not know descriptions deletes none here.
+        // A source that does not provide descriptions must not delete the local ones.
         let wanted = match &known {
             Some(known) => std::mem::take(&mut it.attributes).or(known),
             None => std::mem::take(&mut it.attributes),
@@ -129,7 +129,7 @@ impl Configs {
         };
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
-            // The config has a history here.
+            // The config already has a local history.
             it.history.clear();
         }
         let has_history = !it.history.is_empty();

@@ -1,6 +1,6 @@
-//! An import that this node carries out by itself: it reads the other registry for an administrator who uses the web
-//! console. There is one at a time. The newest one can be read until the next one begins, also after a restart: its report is
-//! kept in the data folder.
+//! Server-side import jobs: this node reads the source registry on behalf of an administrator who uses the web console.
+//! Only one job runs at a time. The latest job can be queried until the next one starts, even after a restart, because
+//! its report is stored in the data directory.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -27,19 +27,19 @@ use migration::item::{Found, Item};
 use migration::report::Report;
 use migration::source::SourceError;
 
-/// Number of items that the source is ahead.
+/// Number of items that are read ahead from the source.
 const AHEAD: usize = 64;
 /// Maximum number of items. An import that finds more ends with a message.
 const ITEMS_MAX: usize = 1_000_000;
-/// Maximum number of items that the report names for each outcome.
+/// Maximum number of items that the report lists for each outcome.
 const NAMES_MAX: usize = 1_000;
 /// Number of attempts for a batch. A new leader is elected within two seconds.
 const ATTEMPTS: u32 = 5;
 
-/// File in the data folder with the status of the newest job that has ended.
+/// File in the data directory with the status of the last finished job.
 const FILE: &str = "import";
 
-/// The newest job of this node.
+/// The import jobs of this node. Only the latest is kept.
 #[derive(Debug)]
 pub struct Jobs {
     importer: Arc<Importer>,
@@ -47,17 +47,17 @@ pub struct Jobs {
     others: OtherNodes,
     stopping: Shutdown,
     newest: Mutex<Option<Arc<Job>>>,
-    /// The newest job before this process began.
+    /// The latest job from before this process started.
     earlier: Option<JobStatus>,
 }
 
-/// An import, and how far it is.
+/// An import and its progress.
 #[derive(Debug)]
 struct Job {
     source: String,
     dry_run: bool,
     started_ms: i64,
-    /// Given when somebody cancels the job.
+    /// Signalled when the job is cancelled.
     cancelled: Shutdown,
     progress: Mutex<Progress>,
 }
@@ -66,18 +66,18 @@ struct Job {
 struct Progress {
     state: State,
     intake: Intake,
-    /// Number of configs that have another text here afterwards.
+    /// Number of configs whose local content differs from the source after the import.
     differing: usize,
-    /// When it ended, ms since 1970; 0: not yet.
+    /// End time, as Unix time in milliseconds; 0 while the job is running.
     ended_ms: i64,
 }
 
-/// How far a job is.
+/// State of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum State {
     Running,
-    /// It has ended by itself.
+    /// The job ran to completion.
     Done,
     Cancelled,
 }
@@ -86,29 +86,29 @@ enum State {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct JobStatus {
-    /// The node that carries it out.
+    /// The node that runs the job.
     node: u64,
     state: State,
-    /// Address of the other registry, or that it is a file.
+    /// Address of the source registry, or a label for a file.
     source: String,
     started_ms: i64,
     ended_ms: i64,
-    /// Number of items that the source has handed over.
+    /// Number of items that were received from the source.
     taken: usize,
-    /// The configs among them.
+    /// Number of configs among those items.
     configs: usize,
-    /// Number of configs that the source has announced; 0: it does not say.
+    /// Number of configs that the source has announced; 0 if unknown.
     configs_expected: usize,
-    /// Number of items and kinds of items that are not taken over. `report` may name fewer.
+    /// Number of items and kinds of items that are not imported. `report` may list fewer.
     left_out: usize,
-    /// Number of configs that have another text here afterwards. `report` may name fewer.
+    /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
     /// The same as the report of `rnacos import`. While the job runs, it has only counts.
     report: Value,
 }
 
 impl Jobs {
-    /// Reads the report of the newest job. A file that cannot be read counts as none.
+    /// Loads the report of the latest job. An unreadable file is ignored.
     pub fn new(shared: &Shared, importer: Arc<Importer>) -> Jobs {
         Jobs {
             importer,
@@ -147,7 +147,7 @@ fn already() -> Error {
 }
 
 impl Jobs {
-    /// Begins to import what is wanted.
+    /// Starts importing the selected items.
     ///
     /// # Errors
     /// An import is running already, on this node or on another one.
@@ -175,7 +175,7 @@ impl Jobs {
             "import started"
         );
         let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
-        // The signal to stop cancels the job, and its report is still stored.
+        // A shutdown cancels the job, but its report is still stored.
         drop(self.stopping.spawn(async move {
             let done = tokio::select! {
                 () = job.cancelled.begun() => None,
@@ -199,7 +199,7 @@ impl Jobs {
         }
     }
 
-    /// The running job of the cluster, otherwise the newest one. A browser may reach another node with each request.
+    /// The running job of the cluster, or else the latest one. Each request of a browser may reach a different node.
     pub async fn status(&self) -> Option<JobStatus> {
         let here = self.status_here();
         if here.as_ref().is_some_and(|job| job.state == State::Running) {
@@ -213,7 +213,7 @@ impl Jobs {
         all.max_by_key(|job| (job.state == State::Running, job.started_ms))
     }
 
-    /// Cancels the running job, on whichever node it is. What it has written stays.
+    /// Cancels the running job on any node. Items that were already written are kept.
     pub async fn cancel(&self) {
         if !self.cancel_here() {
             let _were_running: Vec<bool> = self.others.ask_connected(&Question::CancelImport {}).await;
@@ -230,7 +230,7 @@ impl Job {
         self.progress().state == State::Running
     }
 
-    /// Reads the source and writes what comes, then compares the configs.
+    /// Reads the source and writes its items, then compares the configs.
     async fn work(
         &self,
         importer: &Arc<Importer>,
@@ -274,7 +274,7 @@ impl Job {
         }
     }
 
-    /// Names the configs that only this server has, in the namespaces in which the source has some.
+    /// Reports the configs that exist only on this server, in the namespaces in which the source has configs.
     async fn name_surplus(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let ids: BTreeSet<_> = {
@@ -294,7 +294,7 @@ impl Job {
         Ok(())
     }
 
-    /// Compares the texts of all configs that the source has with those that are here now.
+    /// Compares the content of all source configs with the current local content.
     async fn compare(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let mut report = self.progress().intake.report.for_comparison();
@@ -350,7 +350,7 @@ impl Job {
         Ok(())
     }
 
-    /// Notes the end; `None`: it was cancelled.
+    /// Records the end of the job; `None` means that it was cancelled.
     fn end(&self, done: Option<std::result::Result<(), String>>) {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();
@@ -403,7 +403,7 @@ fn stored(folder: &Path) -> Option<JobStatus> {
     .ok()
 }
 
-/// Replaces the file at once, so that a crash leaves the one before.
+/// Replaces the file atomically, so that a crash leaves the previous one intact.
 fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
     let unfinished = folder.join(format!("{FILE}.tmp"));
     fs::write(&unfinished, serde_json::to_vec(status)?)?;
@@ -414,7 +414,7 @@ async fn write(importer: &Importer, items: Vec<Item>, options: &ImportOptions) -
     let mut attempt = 1;
     loop {
         match importer.import(items.clone(), options).await {
-            // What was written before is equal now.
+            // Items that an earlier attempt has written now compare as equal.
             Err(_) if attempt < ATTEMPTS => sleep(Duration::from_secs(1)).await,
             done => return done,
         }

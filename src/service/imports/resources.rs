@@ -1,4 +1,4 @@
-//! Prompts and skills of other registries, version by version.
+//! Imports prompts and skills, version by version.
 
 use super::{ImportOptions, Imported, Importer, Outcome, Step};
 use domain::ai::copy::VersionCopy;
@@ -17,7 +17,7 @@ impl Importer {
             Step::Write(outcome) => outcome,
         };
         match self.resources.take(it, options.overwrites, &options.caller).await {
-            // Another draft is here.
+            // Another draft already exists.
             Err(Error::Ai {
                 refusal: AiRefusal::Exists,
                 text,

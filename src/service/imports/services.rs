@@ -1,4 +1,4 @@
-//! Services and persistent instances of other registries.
+//! Imports services and persistent instances.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ fn metadata(pairs: BTreeMap<String, String>) -> Metadata {
     pairs.into_iter().collect()
 }
 
-/// The same settings as they are after an import, in which servers do not differ in the way they write JSON.
+/// Normalizes cluster settings as an import does, so that differences in JSON formatting between servers are ignored.
 fn comparable(cluster: &ClusterMetadata) -> ClusterMetadata {
     let checker = serde_json::from_str(&cluster.checker).unwrap_or_default();
     ClusterMetadata {
@@ -42,7 +42,7 @@ struct Settings {
     protect_threshold: f64,
     selector: String,
     metadata: Metadata,
-    /// Only those that are not the default ones.
+    /// Only the clusters with non-default settings.
     clusters: BTreeMap<String, ClusterMetadata>,
 }
 
@@ -64,7 +64,8 @@ impl Settings {
 }
 
 impl ServiceRegistry {
-    /// Takes over the settings of a service and its clusters. With `may_await`, they stay until it has had an instance.
+    /// Imports the settings of a service and its clusters. With `may_await`, they are retained until the service has
+    /// had an instance.
     pub(super) async fn import_service(
         &self,
         it: Service,
@@ -74,7 +75,7 @@ impl ServiceRegistry {
         let (service, ephemeral) = (key(&it.name)?, it.ephemeral);
         let (mut wanted, mut notes) = self.wanted_settings(it)?;
         let here = self.describe(&service).map(Settings::of);
-        // A service that exists through its instances has no settings that could be overwritten.
+        // A service that exists only through its instances has no settings that could be overwritten.
         let set = here
             .as_ref()
             .filter(|here| **here != Settings::default() || **here == wanted);
@@ -119,7 +120,7 @@ impl ServiceRegistry {
         Ok(done)
     }
 
-    /// The settings that this server can hold, and a note for each part that it cannot.
+    /// The settings that this server supports, and a note for each unsupported part.
     fn wanted_settings(&self, it: Service) -> Result<(Settings, Vec<String>)> {
         let mut notes = Vec::new();
         let mut wanted = Settings {

@@ -1,4 +1,4 @@
-//! Where the items of a job come from.
+//! Sources from which an import job reads its items.
 
 use std::fmt;
 use std::io::{BufReader, Read, Seek as _};
@@ -16,17 +16,16 @@ use migration::r_nacos::{fetch_backup, read_transfer};
 use migration::running::{self, Kind};
 use migration::source::{Result, SourceError, read_blocking};
 
-/// Sizes for which the disk must have room before a backup of r-nacos is fetched, bytes. It may have the largest one that
-/// fits.
+/// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
 const BACKUP_BYTES: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
 
-/// Another registry, or a file from there.
+/// A source registry, or a file exported from one.
 pub struct Source(From);
 
 enum From {
     /// A running server.
     Running(Box<Route>, Login, Kind),
-    /// A running r-nacos that gives a transfer file for this token.
+    /// A running r-nacos that returns a transfer file for this token.
     Backup(Box<Route>, String),
     /// A transfer file of r-nacos.
     File(Box<dyn Read + Send>),
@@ -44,7 +43,7 @@ impl fmt::Display for Source {
 }
 
 impl Source {
-    /// A running server, which is asked with the limits for all outgoing requests.
+    /// A running server, which is queried with the limits that apply to all outgoing requests.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
@@ -53,7 +52,7 @@ impl Source {
         Ok(Source(From::Running(Box::new(route), login, kind)))
     }
 
-    /// A running r-nacos with its `RNACOS_BACKUP_TOKEN`, which also tells descriptions, history and users.
+    /// A running r-nacos with its `RNACOS_BACKUP_TOKEN`, which also provides descriptions, history and users.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
@@ -72,7 +71,7 @@ impl Source {
         matches!(self.0, From::Running(..))
     }
 
-    /// Hands over what is wanted, until nobody listens any more.
+    /// Sends the selected items to `out`, until the receiver is dropped.
     pub(super) async fn read(self, wanted: &Wanted, node: &ThisNode, out: Sender<Found>) -> Result<()> {
         match self.0 {
             From::Running(route, login, kind) => {

@@ -1,4 +1,4 @@
-//! Metrics of raft and of the connections to other nodes.
+//! Metrics of Raft and of the peer connections.
 
 use raft::{Index, RoleKind, Space};
 
@@ -6,10 +6,10 @@ use engine::cluster::{Class, LaneView, PeerView};
 use engine::consensus::{NodeStatus, QueueLengths};
 use engine::metrics::{Page, names};
 
-/// Number of ticks of the raft core in a second.
+/// Number of Raft ticks per second.
 const TICKS_PER_SECOND: f64 = 50.0;
 
-/// Metrics of raft. `status` may be one tick old, `applied` is current. What is applied is committed and durable.
+/// Raft metrics. `status` may be one tick old, while `applied` is current. Applied entries are committed and durable.
 pub(in crate::service) fn raft(page: &mut Page, status: &NodeStatus, applied: Index) {
     let raft = &status.raft;
     page.count(&names::RAFT_TERM, &[], raft.term.0);
@@ -82,7 +82,7 @@ fn followers(page: &mut Page, status: &NodeStatus) {
     }
 }
 
-/// Lengths of the queues around the raft core.
+/// Lengths of the queues around the Raft core.
 pub(in crate::service) fn queues(page: &mut Page, queues: &QueueLengths) {
     let lengths = [
         ("peer_messages", queues.messages),
@@ -99,7 +99,7 @@ pub(in crate::service) fn queues(page: &mut Page, queues: &QueueLengths) {
     page.count(&names::INBOX_DROPPED, &[], queues.messages_dropped);
 }
 
-/// Metrics of the connections to peers. If a node id is known with two incarnations, the newer one is shown.
+/// Metrics of the peer connections. If a node ID is known with two incarnations, the newer one is shown.
 pub(in crate::service) fn peers(page: &mut Page, peers: &[PeerView], unknown: u64) {
     let mut shown: Vec<(String, &PeerView)> = Vec::new();
     for peer in peers {

@@ -32,7 +32,7 @@ impl Services {
         ];
         let naming = [
             ("serviceCount", services as f64),
-            // Its name in Nacos 1.
+            // The name of this metric in Nacos 1.
             ("domCount", services as f64),
             ("ipCount", instances as f64),
             ("subscriberCount", self.naming.subscribers.count() as f64),

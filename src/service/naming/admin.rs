@@ -2,9 +2,9 @@
 //! (nacos-protocol.md, "Services over HTTP").
 //!
 //! Whether a service has instances is looked up in the registry of this node, because the replicated state does not
-//! know ephemeral ones. The state checks its own part again when the command is applied. Two requests at the same time
-//! can still interleave. In the worst case, a service is deleted while its first ephemeral instance registers; the
-//! instance then stays.
+//! contain ephemeral ones. The state machine checks its own part again when the command is applied. Two concurrent
+//! requests can still interleave. In the worst case, a service is deleted while its first ephemeral instance registers;
+//! the instance then stays.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -69,10 +69,11 @@ pub struct Chosen {
 }
 
 impl ServiceRegistry {
-    /// Registers or updates a persistent instance. After success this node shows it. It stays until it is deregistered.
+    /// Registers or updates a persistent instance. On success it is visible on this node, and stays until it is
+    /// deregistered.
     ///
     /// # Errors
-    /// The service holds ephemeral instances; otherwise as for any write.
+    /// The service has ephemeral instances; otherwise as for any write.
     pub async fn register_persistent(
         &self,
         service: ServiceKey,
@@ -92,8 +93,8 @@ impl ServiceRegistry {
         if bugs::persistent(&self.discovery, &service, &endpoint, &persistent) {
             return Ok(());
         }
-        // An address has one instance in a service (nacos-protocol.md, "Data"). Its previous one in another cluster is
-        // removed only after this, so that readers never see the service without it.
+        // An address has one instance per service (nacos-protocol.md, "Data"). Its previous instance in another cluster
+        // is removed only afterwards, so that consumers never see the service without it.
         let before = |registry: &Registry, _| registry.persistent_elsewhere(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
@@ -113,7 +114,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// Deregisters a persistent instance, even if it is not known here.
+    /// Deregisters a persistent instance, even if this node does not know it.
     ///
     /// # Errors
     /// As for any write.
@@ -213,8 +214,8 @@ impl ServiceRegistry {
             return Err(not_empty);
         }
         if self.kind(&service).is_none() {
-            // The service was created by registrations, so the log does not know it. It is first created there, so that
-            // its deletion reaches every node.
+            // The service was created implicitly by registrations, so it is not in the log. Create it there first, so
+            // that its deletion reaches every node.
             let set = ServiceMetadata {
                 ephemeral: kind == Kind::Ephemeral,
                 ..ServiceMetadata::default()
@@ -341,8 +342,8 @@ impl ServiceRegistry {
         self.put_override(&service, endpoint, patch, caller).await
     }
 
-    /// Changes an instance so that readers see the values of `patch`. Enabling one that was taken out only ends that. If its
-    /// application has disabled it too, a second change overrides the application.
+    /// Changes an instance so that consumers see the values of `patch`. Enabling an instance that was taken offline
+    /// only removes that override. If its application has disabled it too, a second change overrides the application.
     async fn put_override(
         &self,
         service: &ServiceKey,
@@ -416,7 +417,7 @@ impl ServiceRegistry {
         });
         let kind = self.kind(&service);
         let is_ephemeral = kind == Some(Kind::Ephemeral);
-        // Beats count as a health check as well. Nacos gives the same answer for an unknown service.
+        // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
             return Err(refused(
@@ -451,7 +452,7 @@ impl ServiceRegistry {
         patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
-        // What operators set for copies of ephemeral instances counts only here.
+        // Operator overrides for copies of ephemeral instances apply only locally.
         if self.kind(service) == Some(Kind::Persistent) {
             self.log.check_owned_here(caller, &service.namespace_id())?;
         }

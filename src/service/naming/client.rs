@@ -36,24 +36,25 @@ pub const KEPT_MAX: usize = 100_000;
 pub const BATCH_MAX: usize = 10_000;
 /// Number of instances of a closed connection that are removed under one lock, in about 2 µs each.
 const LEAVE_COUNT: usize = 1_000;
-/// Pause between two such steps, in which others get the lock.
+/// Pause between two removal batches, so that other tasks can take the lock.
 const LEAVE_PAUSE: Duration = Duration::from_millis(1);
 /// Time for which the instances of a client that has moved stay listed. SDKs register them again within 3 s.
 const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIBED_MAX: usize = 100_000;
 
-/// Nacos pushes a service after each subscription, and many clients rely on that. These are tested without that push.
+/// SDKs that use the subscribe response. Nacos pushes a service after each subscription, and many clients rely on that;
+/// these SDKs were tested to work without that push.
 const SDKS_THAT_USE_THE_ANSWER: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
 
-/// Pause between the answer to a subscriber and the first push of the same service. The answer must arrive first: an
-/// SDK that receives an older list last would take it for the present one.
+/// Delay between the response to a subscriber and the first push of the same service. The response must arrive first:
+/// an SDK that receives an older list last would treat it as current.
 pub(in crate::service) const AFTER_ANSWER: Duration = Duration::from_millis(20);
 
 /// A connected client of the registry.
 #[derive(Debug)]
 pub struct NamingClient {
-    /// Id of the connection, unique on this node.
+    /// ID of the connection, unique on this node.
     id: Arc<str>,
     discovery: Arc<Discovery>,
     stopping: Shutdown,
@@ -61,7 +62,7 @@ pub struct NamingClient {
     /// When the client was registered.
     opened: Instant,
     watch: NamingWatch,
-    /// Whether the client has ever deregistered an instance, as it does when it ends in order.
+    /// Whether the client has ever deregistered an instance, as it does on graceful shutdown.
     has_deregistered: AtomicBool,
     /// Whether the client was asked to move to another node.
     is_moving: AtomicBool,
@@ -73,33 +74,33 @@ pub struct NamingClient {
 #[derive(Debug)]
 struct Subscription {
     slot: Slot,
-    /// Shared with other subscriptions of the client that have the same.
+    /// Shared with the client's other subscriptions that have the same filter.
     filter: Arc<Filter>,
-    /// The state that the client knows, from an answer or from an acknowledged push.
+    /// The state that the client knows, from a response or from an acknowledged push.
     known: Stamp,
     /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. An `Instant` has twice the size.
     held_until_us: u64,
 }
 
 impl Subscribers {
-    /// Registers a connection without instances and subscriptions. No other connection may use its id before
+    /// Registers a connection without instances and subscriptions. No other connection may use its ID before
     /// [`NamingClient::leave`] was called.
     pub fn open(&self, who: Who) -> NamingClient {
         NamingClient::new(&self.registry.discovery, &self.naming_push, &self.stopping, who)
     }
 
-    /// A client of the registry has connected with this id. It may have been connected to another node, or to this one
-    /// before a restart.
+    /// Records that a naming client has connected with this ID. It may have been connected to another node, or to this
+    /// one before a restart.
     pub fn client_connected(&self, id: &str) {
         self.registry
             .discovery
             .update(|registry, now_ms| registry.returns(now_ms, id));
     }
 
-    /// The present JSON of a service for a gRPC client. A large list is shared, not copied.
+    /// The current JSON of a service for a gRPC client. A large list is shared, not copied.
     ///
     /// # Errors
-    /// This node does not know all instances yet. The query can safely be repeated.
+    /// This node has not loaded all instances yet. The query can safely be retried.
     pub fn list(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Result<SharedJson> {
         self.registry.is_ready_for(service)?;
         Ok(self.registry.discovery.list(service, filter, form))
@@ -135,7 +136,7 @@ impl NamingClient {
     /// Sets all instances of the connection in a service; this replaces the previous ones.
     ///
     /// # Errors
-    /// The service holds persistent instances, or there are too many instances; nothing is changed.
+    /// The service has persistent instances, or there are too many instances; nothing is changed.
     pub fn register(&self, service: &ServiceKey, mut set: Vec<(Endpoint, Instance, bool)>) -> Result<()> {
         if set.len() > BATCH_MAX {
             return Err(Error::Invalid(format!(
@@ -163,7 +164,7 @@ impl NamingClient {
         })
     }
 
-    /// Deregisters an instance, even if it is not known here.
+    /// Deregisters an instance, even if this node does not know it.
     pub fn deregister(&self, service: &ServiceKey, mut endpoint: Endpoint) {
         bugs::deregistration(&mut endpoint);
         self.has_deregistered.store(true, Relaxed);
@@ -171,14 +172,14 @@ impl NamingClient {
             .update(|registry, now_ms| registry.withdraw(now_ms, &self.id, service, &endpoint));
     }
 
-    /// Registers this connection's instances again where tombstones of other nodes hide them. To be called when the
-    /// client has proved that it is alive.
+    /// Re-registers this connection's instances where tombstones from other nodes hide them. Call this when the client
+    /// has proved that it is alive.
     pub(in crate::service) fn reassert(&self) {
         self.discovery
             .update(|registry, now_ms| registry.reassert(now_ms, &self.id));
     }
 
-    /// Subscribes to a service, or changes the clusters of a subscription. Returns the present JSON of the service;
+    /// Subscribes to a service, or changes the clusters of a subscription. Returns the current JSON of the service;
     /// later changes are pushed.
     ///
     /// # Errors
@@ -187,12 +188,12 @@ impl NamingClient {
         let service = self.remember(service, &filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
-        // The subscription is registered before the answer is made. A change in between is therefore in the answer, or
-        // is pushed.
+        // The subscription is registered before the response is built. A change in between is therefore either in the
+        // response or pushed.
         Ok(self.answer(&service, &filter))
     }
 
-    /// The answer to a request that has subscribed to a service. It must be sent at once, because pushes wait for it only
+    /// The response to a subscribe request. It must be sent immediately, because pushes are delayed for it only
     /// briefly.
     pub fn answer(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
         let (state, json) = self.discovery.first_answer(service, filter, self.form);
@@ -207,7 +208,7 @@ impl NamingClient {
         json
     }
 
-    /// Pushes a subscribed service, even if the client should know its present state.
+    /// Pushes a subscribed service, even if the client should know its current state.
     pub fn push(&self, service: &ServiceKey) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = Stamp::default();
@@ -217,8 +218,8 @@ impl NamingClient {
             .mark(WatcherTask::Service(service.clone()), clock::now());
     }
 
-    /// As [`NamingClient::subscribe`], while this node does not know all instances yet. The service is pushed as soon
-    /// as it does.
+    /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is pushed
+    /// once it has.
     ///
     /// # Errors
     /// As for [`NamingClient::subscribe`].
@@ -239,7 +240,7 @@ impl NamingClient {
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIBED_MAX;
-        // Most clients ask for the same clusters in all subscriptions.
+        // Most clients request the same clusters in all subscriptions.
         let filter = match subscriptions.values().next() {
             Some(other) if *other.filter == *filter => Arc::clone(&other.filter),
             _ => Arc::new(filter.clone()),
@@ -270,7 +271,7 @@ impl NamingClient {
         }
     }
 
-    /// The value of [`Subscription::held_until_us`] for an answer that is sent now.
+    /// The value of [`Subscription::held_until_us`] for a response that is sent now.
     fn after_answer_us(&self) -> u64 {
         // Cannot overflow before 500,000 years.
         (clock::now() + AFTER_ANSWER - self.opened).as_micros() as u64
@@ -306,8 +307,8 @@ impl NamingClient {
 
     /// Removes the subscriptions and instances of a closed connection.
     ///
-    /// NOTE: instances are not removed if this node is stopping. Its clients then register on other nodes at once,
-    /// while peers keep their copies for the grace period. Subscribers therefore always see the instances.
+    /// NOTE: instances are not removed if this node is shutting down. Its clients then register on other nodes
+    /// immediately, while peers keep their copies for the grace period. Subscribers therefore always see the instances.
     pub fn leave(&self) {
         self.end_subscriptions();
         if self.stopping.has_begun() || bugs::keeps_instances() {
@@ -319,7 +320,7 @@ impl NamingClient {
         }
     }
 
-    /// The client was asked to move. So the end of its connection does not mean that its instances are gone.
+    /// Records that the client was asked to move, so closing its connection does not mean that its instances are gone.
     pub fn expect_move(&self) {
         self.is_moving.store(true, Relaxed);
     }
@@ -335,7 +336,8 @@ impl NamingClient {
         });
     }
 
-    /// As [`NamingClient::leave`], for a connection from a named proxy. Its instances are held for a while.
+    /// Like [`NamingClient::leave`], for a connection from a configured proxy. Its instances are kept for a grace
+    /// period.
     pub fn leave_through(&self, proxied: &Proxied, proxy: IpAddr) {
         let keeps_some = self
             .discovery
@@ -359,8 +361,8 @@ impl NamingClient {
         self.watch.remove(&slots);
     }
 
-    /// Removes the instances of the connection. If there are many, the rest is removed in the background, so that
-    /// others do not wait for the lock.
+    /// Removes the instances of the connection. If there are many, the rest are removed in the background, so that
+    /// other tasks do not wait for the lock.
     fn take_away(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         let some =
@@ -393,8 +395,8 @@ impl NamingClient {
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
-    /// The list of a service to push now, with the state that it shows. `None` if the client knows that state already
-    /// or does not subscribe.
+    /// The instance list to push now, with its stamp. `None` if the client already knows that state or is not
+    /// subscribed.
     pub(in crate::service) fn news(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();

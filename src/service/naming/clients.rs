@@ -1,9 +1,9 @@
-//! Clients of the registry as operators of Nacos 2 see them. Each connection is a client, and so is each instance kept
-//! alive by beats (`ip:port#true`) and each persistent instance (`ip:port#false`).
+//! Naming clients as the operator API of Nacos 2 shows them. Each connection is a client, and so is each instance kept
+//! alive by heartbeats (`ip:port#true`) and each persistent instance (`ip:port#false`).
 //!
 //! Every node knows the instances of all clients. Subscriptions are only known to the node that a client is connected
-//! to, so the others are asked for clients that are not connected here. SDKs do not use these functions. Those that
-//! visit all services release the lock of the registry after every thousand names.
+//! to, so peers are queried for clients that are not connected locally. SDKs do not use these functions. Those that
+//! scan all services release the registry lock after every thousand names.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,17 +22,17 @@ use engine::push::{NamingWatcher, Who};
 /// A client of the registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamingClientView {
-    /// Id of the client.
+    /// ID of the client.
     pub id: String,
     /// True if its instances are removed when it disappears.
     pub ephemeral: bool,
-    /// Time of its last registration, ms since 1970.
+    /// Time of the last registration, as Unix time in milliseconds.
     pub updated_ms: u64,
-    /// The connection: `None` for an HTTP client, `Some(None)` if its node does not answer and only the id is known.
+    /// The connection: `None` for an HTTP client, `Some(None)` if its node does not respond and only the ID is known.
     pub connection: Option<Option<Who>>,
 }
 
-/// A client of the registry as its node describes it to another one.
+/// A naming client as reported to a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::service) struct ClientOfNode {
@@ -44,7 +44,7 @@ pub(in crate::service) struct ClientOfNode {
     app: String,
     /// Namespace, group and name of each service that it subscribes to.
     services: Vec<(String, String, String)>,
-    /// True if there are more services than an answer can have.
+    /// True if the list of services was truncated to fit the response.
     is_cut: bool,
 }
 
@@ -61,7 +61,7 @@ impl ClientOfNode {
 }
 
 impl Subscribers {
-    /// Ids of all clients. Visits all services.
+    /// IDs of all clients. Scans all services.
     pub fn client_ids(&self) -> BTreeSet<String> {
         let watchers = self.naming_push.watchers().into_iter();
         let mut ids: BTreeSet<String> = watchers.map(|watcher| watcher.who.id.to_string()).collect();
@@ -78,10 +78,10 @@ impl Subscribers {
         ids
     }
 
-    /// A client by id. Visits all services and may ask other nodes, so it must be called on a thread that may block.
+    /// A client by ID. Scans all services and may query other nodes, so it must be called on a thread that may block.
     ///
     /// # Errors
-    /// There is no client with this id.
+    /// There is no client with this ID.
     pub fn client_view(&self, id: &str) -> Result<NamingClientView> {
         let mut who = self.watcher_of(id).map(|watcher| watcher.who.clone());
         let published = self.found_published(id);
@@ -106,7 +106,7 @@ impl Subscribers {
     /// [`Subscribers::client_view`].
     ///
     /// # Errors
-    /// There is no client with this id.
+    /// There is no client with this ID.
     pub fn published_by(&self, id: &str) -> Result<Vec<(ServiceKey, Endpoint)>> {
         let published = self.found_published(id);
         if published.is_empty() {
@@ -122,7 +122,8 @@ impl Subscribers {
     /// [`Subscribers::client_view`].
     ///
     /// # Errors
-    /// There is no client with this id, or it subscribes on another node to more services than that node can list.
+    /// There is no client with this ID, or it is connected to another node and subscribes to more services than that
+    /// node can list.
     pub fn subscribed_by(&self, id: &str) -> Result<Vec<(ServiceKey, Who)>> {
         if let Some(watcher) = self.watcher_of(id) {
             let services = self.naming_push.subscribed_by(id).into_iter();
@@ -146,7 +147,7 @@ impl Subscribers {
         Ok(services.collect())
     }
 
-    /// Asks the other nodes for a client that is not connected to this one.
+    /// Queries the peers for a client that is not connected to this node.
     fn client_elsewhere(&self, id: &str) -> Option<ClientOfNode> {
         let question = Question::RegistryClient { id: id.to_owned() };
         let connected = self.registry.discovery.living();
@@ -156,7 +157,7 @@ impl Subscribers {
         answers.into_iter().find_map(|(_, client)| client.flatten())
     }
 
-    /// A client of this node, for another one.
+    /// A client of this node, for reporting to a peer.
     pub(in crate::service) fn client_here(&self, id: &str) -> Option<ClientOfNode> {
         let Some(watcher) = self.watcher_of(id) else {
             return self.is_listening(id).then(ClientOfNode::default);

@@ -10,7 +10,8 @@ use engine::error::{Error, Result};
 
 use super::lists::{Listed, ServiceFilter, ServiceState, Window};
 
-/// Maximum number of instances that are found by a part of an address. More are refused, since nobody reads them.
+/// Maximum number of instances that a partial address may match. A search with more results is rejected, since the list
+/// would be too long to read.
 const INSTANCES_MAX: usize = 1_000;
 
 /// An instance of a machine.
@@ -20,38 +21,39 @@ pub struct OfMachine {
     pub service: ServiceKey,
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
-    /// The instance as readers see it.
+    /// The instance as consumers see it.
     pub seen: InstanceView,
-    /// Number of instances of the service that can get traffic and do not belong to the machine.
+    /// Number of the service's instances on other machines that can receive traffic.
     pub others: usize,
-    /// Time at which the instance is enabled again automatically, ms since 1970.
+    /// Time at which the instance is re-enabled automatically, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
-    /// Whether an operator has disabled it, as opposed to its application.
+    /// Whether the instance was disabled by an operator rather than by its application.
     pub is_taken_out: bool,
 }
 
-/// The services that a search finds.
+/// Result of a service search.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FoundServices {
-    /// A section of them. Those without a healthy instance come first, then those with failing instances.
+    /// The requested range of results. Services without a healthy instance come first, then those with failing
+    /// instances.
     pub listed: Vec<Listed>,
-    /// Number of all of them.
+    /// Total number of matching services.
     pub count: usize,
-    /// Number of those with problems, which come first.
+    /// Number of matching services with problems, which are listed first.
     pub troubled: usize,
-    /// Number of their instances.
+    /// Number of instances in the matching services.
     pub instances: usize,
-    /// Number of instances that were taken out of service.
+    /// Number of instances that were taken offline.
     pub out: usize,
 }
 
-/// Describes a machine or several of them. As in DNS, capital and small letters of a host name are the same.
+/// Selects one or more machines. Host names are case-insensitive, as in DNS.
 #[derive(Clone, Copy, Debug)]
 pub struct Machines<'a> {
     text: &'a str,
-    /// Whether the text is a whole address. `10.0.0.1` must not stand for `10.0.0.12`.
+    /// Whether the address must match exactly. `10.0.0.1` must not match `10.0.0.12`.
     is_whole: bool,
-    /// If true, only instances that were taken out of service.
+    /// If true, selects only instances that were taken offline.
     only_out: bool,
 }
 
@@ -65,8 +67,8 @@ impl<'a> Machines<'a> {
         }
     }
 
-    /// As [`Machines::whole`] if the text is an IP address, with or without a port. Otherwise all whose `address:port`
-    /// contains the text.
+    /// Like [`Machines::whole`] if the text is an IP address, with or without a port. Otherwise selects all whose
+    /// `address:port` contains the text.
     pub fn searched(text: &'a str) -> Machines<'a> {
         let is_whole = address::ip(address::split(text).0).is_some();
         Machines {
@@ -76,7 +78,7 @@ impl<'a> Machines<'a> {
         }
     }
 
-    /// Only the instances that were taken out of service.
+    /// Restricts the selection to instances that were taken offline.
     pub fn taken_out(self) -> Machines<'a> {
         Machines {
             only_out: true,
@@ -129,7 +131,7 @@ impl ServiceRegistry {
     /// Instances of machines in all services that the client may see.
     ///
     /// # Errors
-    /// There are more than `INSTANCES_MAX` instances, and the text is not a whole address.
+    /// There are more than `INSTANCES_MAX` instances, and the text is not a complete address.
     pub fn instances_at(&self, machines: Machines<'_>, visible: &Visible) -> Result<Vec<OfMachine>> {
         let most = if machines.is_whole {
             usize::MAX

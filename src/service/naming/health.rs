@@ -1,7 +1,7 @@
-//! Why instances fail: their last beat, their last health check, and how long they have had their present health.
+//! Health details of instances: the last heartbeat, the last health check, and the time since the last health change.
 //!
-//! Beats and checks are known only to the node that receives or makes them, so the others are asked. What no node knows
-//! is left out.
+//! Heartbeats and checks are known only to the node that receives or runs them, so peers are queried. Details that no
+//! node knows are omitted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::service::shared::Shared;
 use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, Probes};
 
-/// Maximum number of instances, and of bytes in their names, that other nodes are asked about. Of further ones, only
-/// what this node knows is shown.
+/// Maximum number of instances, and total bytes of their names, in a peer query. For additional instances, only local
+/// details are shown.
 const ASKED_MAX: usize = 1_000;
 const ASKED_BYTES_MAX: usize = 512 << 10;
 /// Number of instances that are looked up under one lock of the registry.
@@ -25,15 +25,15 @@ const LOOK_AT_ONCE: usize = 1_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HealthReport {
-    /// True if the instance may get traffic.
+    /// True if the instance may receive traffic.
     pub healthy: bool,
-    /// Time since the last beat, ms.
+    /// Time since the last heartbeat, in milliseconds.
     pub beat_age_ms: Option<u64>,
-    /// Time since the instance got its present health, ms.
+    /// Time since the last health change, in milliseconds.
     pub health_age_ms: Option<u64>,
     /// The last health check.
     pub check: Option<CheckReport>,
-    /// True if its connection through a proxy has ended, and it is kept until its client returns.
+    /// True if the instance's connection through a proxy has closed, and it is kept until its client reconnects.
     pub is_kept: bool,
 }
 
@@ -41,11 +41,11 @@ pub struct HealthReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CheckReport {
-    /// Time since the check, ms.
+    /// Time since the check, in milliseconds.
     pub age_ms: u64,
-    /// Why it has failed; `None` if it has passed.
+    /// The reason why the check failed; `None` if it passed.
     pub error: Option<String>,
-    /// Number of failed checks in a row.
+    /// Number of consecutive failed checks.
     pub failures: u32,
 }
 
@@ -63,7 +63,7 @@ impl HealthReport {
     }
 }
 
-/// Time for which a list waits for what other nodes know.
+/// Timeout for the reports of peers.
 const OTHERS_WITHIN: Duration = Duration::from_secs(1);
 
 /// Reports about the health of instances, for operators.
@@ -75,7 +75,7 @@ pub struct HealthReports {
 }
 
 impl HealthReports {
-    /// `probes` makes the checks of this node.
+    /// `probes` runs the health checks of this node.
     pub fn new(shared: &Shared, registry: Arc<ServiceRegistry>, probes: Arc<Probes>) -> HealthReports {
         HealthReports {
             registry,
@@ -84,7 +84,7 @@ impl HealthReports {
         }
     }
 
-    /// What the nodes know about these instances, in the same order.
+    /// The health reports of these instances from all nodes, in the same order.
     pub async fn of(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
         let mut reports = self.here(instances);
         if instances.is_empty() {
@@ -102,7 +102,7 @@ impl HealthReports {
         let question = Question::Health {
             instances: asked.collect(),
         };
-        // A lost member would only delay the answer.
+        // An unreachable member would only delay the response.
         let connected = self.registry.discovery.living();
         let ask = self
             .others
@@ -124,7 +124,7 @@ impl HealthReports {
             .with_registry(|registry, _| registry.instance(service, endpoint).is_some())
     }
 
-    /// Answers another node.
+    /// Handles the query of a peer.
     pub(in crate::service) fn answer(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
         let instances: Vec<_> = instances.iter().map(InstanceName::key).collect();
         self.here(&instances)

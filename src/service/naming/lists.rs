@@ -1,8 +1,8 @@
 //! Lists of services and instances for SDKs, consoles and operators.
 //!
-//! SDKs repeatedly read the service names of a group, so the cost of a page depends on the page alone. The same holds
-//! for a page of all services. When operators search by a part of a name, all names of a namespace are visited, a
-//! thousand under each lock, so that requests of clients can be served in between.
+//! SDKs repeatedly read the service names of a group, so the cost of a page depends only on the page size. The same
+//! applies to a page of all services. A substring search by an operator scans all names of a namespace, a thousand per
+//! lock acquisition, so that client requests can be served in between.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,17 +24,17 @@ const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 /// Number of names that are visited under one lock.
 const SCAN_AT_ONCE: usize = 1_000;
 
-/// A section of a list.
+/// A range of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// Number of elements before the section.
+    /// Number of elements before the range.
     pub skip: usize,
-    /// Maximum number of elements in the section.
+    /// Maximum number of elements in the range.
     pub take: usize,
 }
 
 impl Window {
-    /// The section for a page number, from 1. Lower numbers count as 1, as in Nacos.
+    /// The range for a 1-based page number. Lower numbers count as 1, as in Nacos.
     pub fn of_page(number: i64, size: i64) -> Window {
         let from_one = |number: i64| usize::try_from(number).unwrap_or(0);
         let take = from_one(size);
@@ -48,20 +48,20 @@ impl Window {
 /// Search criteria of an operator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServiceFilter {
-    /// Part of the service name, or a regular expression.
+    /// Substring of the service name, or a regular expression.
     pub name: String,
-    /// Part of the group, or a regular expression.
+    /// Substring of the group, or a regular expression.
     pub group: String,
-    /// Part of the `ip:port` of an instance.
+    /// Substring of the `ip:port` of an instance.
     pub instance: String,
     /// If true, only services with instances.
     pub with_instances: bool,
-    /// If true, capital and small letters are the same. Nacos distinguishes them.
+    /// If true, matching is case-insensitive. Nacos is case-sensitive.
     pub ignores_case: bool,
 }
 
 impl ServiceFilter {
-    /// A test whether name and group of a service match.
+    /// Returns a predicate that matches the name and group of a service.
     pub fn of_names(&self) -> impl Fn(&ServiceKey) -> bool {
         let part = |text| NamePart::new(text, self.ignores_case);
         let (name, group) = (part(&self.name), part(&self.group));
@@ -85,19 +85,19 @@ pub struct Listed {
     pub protect_threshold: f64,
 }
 
-/// Whether a service needs somebody, the most urgent first.
+/// Whether a service needs attention, most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ServiceState {
-    /// It has instances, but callers get none of them.
+    /// The service has instances, but none is returned to consumers.
     Down,
-    /// Some of its instances fail.
+    /// Some instances are unhealthy.
     Failing,
-    /// Neither. Instances that somebody has taken out of service are not a problem.
+    /// The service is healthy. Instances that were taken offline are not a problem.
     Fine,
 }
 
 impl Listed {
-    /// Whether the service needs somebody.
+    /// Whether the service needs attention.
     pub fn state(&self) -> ServiceState {
         match &self.tally {
             tally if tally.instances > 0 && tally.serving == 0 => ServiceState::Down,
@@ -376,7 +376,7 @@ fn listed(registry: &Registry, service: &ServiceKey) -> Listed {
     }
 }
 
-/// A part of a name: text or, as in Nacos, a regular expression.
+/// A name filter: a substring or, as in Nacos, a regular expression.
 struct NamePart<'a> {
     text: Cow<'a, str>,
     expression: Option<Regex>,
@@ -385,7 +385,7 @@ struct NamePart<'a> {
 
 impl NamePart<'_> {
     fn new(text: &str, ignores_case: bool) -> NamePart<'_> {
-        // Dots occur in most names, and as text they find the same ones.
+        // Dots occur in most names, and match the same names when treated literally.
         let is_expression = text.contains(['*', '+', '?', '|', '^', '$', '\\', '[', '(', '{']);
         let compile = || {
             RegexBuilder::new(&with_wildcards(text))
@@ -418,8 +418,8 @@ impl NamePart<'_> {
     }
 }
 
-/// Most users write `order*` for names with any text behind `order`. A regular expression would repeat the `r`. So a
-/// star stands for any text, unless it follows a dot, a group, a class or an escaped character.
+/// Most users write `order*` to mean any name that starts with `order`, but a regular expression would repeat the `r`.
+/// So `*` is a wildcard, unless it follows a dot, a group, a class or an escaped character.
 fn with_wildcards(text: &str) -> String {
     let mut expression = String::with_capacity(text.len() + 8);
     let (mut may_repeat, mut is_escaped) = (false, false);

@@ -1,10 +1,10 @@
-//! Services whose last instance has gone without being deregistered: their application has died, or cannot reach the
-//! cluster. Lists of what exists cannot show them.
+//! Services whose last instance disappeared without being deregistered: the application has crashed, or cannot reach
+//! the cluster. Such services do not appear in the regular lists.
 //!
-//! Each node keeps its own list in memory. All nodes know why an instance has gone, because a deregistration is
-//! replicated, so their lists are alike. Nodes that were restarted since then have shorter ones. A service that somebody
-//! dismisses is removed on all connected nodes. A second list has the services that came back or were dismissed, for
-//! those who ask later what happened.
+//! Each node keeps its own list in memory. Deregistrations are replicated, so all nodes know why an instance
+//! disappeared and their lists are similar; nodes that have restarted since have shorter ones. A service that an
+//! operator dismisses is removed on all connected nodes. A second list keeps the services that recovered or were
+//! dismissed, for later investigation.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -23,17 +23,17 @@ use engine::clock;
 /// Maximum number of services in the list; the oldest are dropped.
 const SERVICES_MAX: usize = 1_000;
 
-/// Time for which a service is in the list, ms.
+/// Time for which a service stays in the list, in milliseconds.
 const KEPT_MS: i64 = 24 * 3_600_000;
 
-/// Clients that reconnect, for example after a restart of a proxy, register their instances again within this time. A
-/// service is shown only after it.
+/// Clients that reconnect, for example after a proxy restart, re-register their instances within this time. A service
+/// is only shown afterwards.
 const RETURN_WITHIN: Duration = Duration::from_secs(30);
 
 /// Maximum number of services that are shown, and whose subscribers are counted.
 const SHOWN_MAX: usize = 20;
 
-/// Maximum number of losses that are listed at once.
+/// Maximum number of losses in one listing.
 const LOSSES_MAX: usize = 500;
 
 /// A service that has lost its last instance.
@@ -41,13 +41,13 @@ const LOSSES_MAX: usize = 500;
 pub struct LostService {
     /// The service.
     pub service: ServiceKey,
-    /// When that happened, ms since 1970.
+    /// Time of the loss, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Number of clients that subscribed to it at that time, on all nodes; `None` until they are counted.
     pub subscribers: Option<usize>,
     /// Address of its last instance.
     pub last: Endpoint,
-    /// The configs that the process of that instance has read, once the subscribers are counted.
+    /// The configs that the process of that instance read. Filled in when the subscribers are counted.
     pub configs: Vec<ConfigKey>,
 }
 
@@ -56,23 +56,23 @@ pub struct LostService {
 pub enum End {
     /// The service has an instance again.
     Returned,
-    /// Somebody has dismissed it.
+    /// An operator dismissed the loss.
     Dismissed,
 }
 
-/// A service that was lost, perhaps only for a while.
+/// A service that was lost, possibly only temporarily.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     /// The service, and when it was lost.
     pub lost: LostService,
-    /// When and how that ended, ms since 1970; `None` if it is still lost.
+    /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
     pub end: Option<(i64, End)>,
 }
 
-/// The list as a plain value.
+/// The list of lost services, without locking or I/O.
 #[derive(Debug, Default)]
 struct LostList {
-    /// Number of services that were ever added.
+    /// Total number of services ever added.
     added: u64,
     /// The services by number, so that the oldest is the first.
     services: BTreeMap<u64, LostService>,
@@ -108,7 +108,7 @@ impl LostList {
         }
     }
 
-    /// Removes a service because its loss has ended. Whatever comes back at once was never shown as lost.
+    /// Removes a service because its loss has ended. A service that recovers immediately was never shown as lost.
     fn end(&mut self, service: &ServiceKey, now_ms: i64, how: End) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
@@ -123,7 +123,7 @@ impl LostList {
         self.ended.push_back(Loss { lost, end });
     }
 
-    /// Losses since a moment of the last day, also those that have ended, latest first.
+    /// Losses since a time within the last day, including those that have ended, newest first.
     fn since(&self, from_ms: i64, now_ms: i64) -> Vec<Loss> {
         let open = self.still_lost(now_ms).map(|lost| Loss {
             lost: lost.clone(),
@@ -136,7 +136,7 @@ impl LostList {
         all
     }
 
-    /// Services that were lost a while ago and have not come back, latest first.
+    /// Services that were lost longer ago than the grace period and have not recovered, newest first.
     fn still_lost(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
         let shown = now_ms - KEPT_MS + 1..=now_ms - RETURN_WITHIN.as_millis() as i64;
         let latest_first = self.services.values().rev();
@@ -151,7 +151,7 @@ impl LostList {
     }
 }
 
-/// The list of this node.
+/// The lost services known to this node.
 #[derive(Debug, Default)]
 pub struct LostServices {
     list: Mutex<LostList>,
@@ -180,7 +180,8 @@ impl LostServices {
         }
     }
 
-    /// The latest lost services of these namespaces that a caller looks for and may see, and the number of all of them.
+    /// The most recently lost services in these namespaces that match the search and that the caller may see, and their
+    /// total number.
     pub fn seen_by(
         &self,
         visible: &Visible,
@@ -198,8 +199,8 @@ impl LostServices {
         (latest, count)
     }
 
-    /// Losses since a moment that a caller may see, latest first, also those that have ended. At most a day and
-    /// `LOSSES_MAX`.
+    /// Losses since a given time that the caller may see, newest first, including those that have ended. Limited to one
+    /// day and `LOSSES_MAX`.
     pub fn since(&self, from_ms: i64, visible: &Visible) -> Vec<Loss> {
         let mut all = self.lock().since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.shows(&Resource::service(&loss.lost.service)));
@@ -207,7 +208,7 @@ impl LostServices {
         all
     }
 
-    /// The lost services that have not come back.
+    /// The lost services that have not recovered.
     pub fn names(&self) -> Vec<ServiceKey> {
         let list = self.lock();
         let lost = list.still_lost(clock::wall_ms());
@@ -225,7 +226,7 @@ impl LostServices {
 }
 
 impl Subscribers {
-    /// Removes a service from the lists of lost ones.
+    /// Dismisses a lost service on all nodes.
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.others

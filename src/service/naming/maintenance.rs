@@ -1,4 +1,4 @@
-//! Disables many instances at once, permanently or for some time, and enables them again.
+//! Disables instances in bulk, permanently or temporarily, and re-enables them.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use domain::state::{ACCESS_LEVEL, NAMING_BATCH_MAX};
 use engine::error::Result;
 
 impl ServiceRegistry {
-    /// Enables or disables instances, until `until_ms` (ms since 1970) if it is given. Returns how many of them exist.
+    /// Enables or disables instances, until `until_ms` (Unix time in milliseconds) if given. Returns how many of them
+    /// exist.
     ///
     /// # Errors
     /// As for any write; some instances may have been changed.
@@ -49,7 +50,7 @@ impl ServiceRegistry {
         Ok(count)
     }
 
-    /// Times at which these instances are enabled again automatically, ms since 1970.
+    /// Times at which these instances are re-enabled automatically, as Unix time in milliseconds.
     pub fn put_back_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
         self.discovery.with_registry(|registry, _| {
             let set = registry.overlay(service);

@@ -33,8 +33,8 @@ pub struct NamingMetrics {
 }
 
 impl ServiceRegistry {
-    /// The status that this node reports: `UP`, unless an operator has set another one. While it is starting, it does
-    /// not answer at all.
+    /// The status that this node reports: `UP`, unless an operator has set another one. A starting node does not
+    /// respond at all.
     pub fn status(&self) -> &'static str {
         let overridden = self.switches().overridden_server_status;
         overridden.unwrap_or(ServerStatus::Up).as_str()

@@ -1,5 +1,4 @@
-//! What lists of services say beside the numbers: how many clients subscribe to a service, and since when its instances
-//! fail.
+//! Additional statistics for service lists: the number of subscribers, and since when instances have been failing.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,22 +7,22 @@ use crate::service::questions::{NamedService, Question};
 use domain::model::ServiceKey;
 use engine::clock;
 
-/// Maximum number of services that are asked about at once.
+/// Maximum number of services per query.
 pub const SERVICES_MAX: usize = 200;
 
-/// What is known of a service.
+/// Additional statistics of a service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Note {
-    /// Number of clients that subscribe to it.
+    /// Number of subscribers.
     pub subscribers: usize,
-    /// Since when the first of its failing instances fails, ms since 1970. `None` if none fails, or this node does not
-    /// know.
+    /// Time at which the earliest currently failing instance started to fail, as Unix time in milliseconds. `None` if
+    /// none is failing, or this node does not know.
     pub failing_since_ms: Option<i64>,
 }
 
 impl Subscribers {
-    /// Notes about services, in the same order. Subscribers are those of all connected nodes.
+    /// Statistics of these services, in the same order. Subscribers are counted on all connected nodes.
     pub async fn notes(&self, services: &[ServiceKey]) -> Vec<Note> {
         let mut notes = self.notes_here(services);
         let question = Question::ServiceNotes(services.iter().map(NamedService::of).collect());
@@ -40,7 +39,7 @@ impl Subscribers {
         notes
     }
 
-    /// The answer to [`Question::ServiceNotes`].
+    /// Handles [`Question::ServiceNotes`].
     pub(in crate::service) fn notes_here(&self, services: &[ServiceKey]) -> Vec<Note> {
         let (wall_ms, now) = (clock::wall_ms(), clock::now());
         let note = |service: &ServiceKey| {

@@ -1,7 +1,7 @@
 //! Keeps the instances behind a proxy while it restarts (`RNACOS_NAMING_KEEP_LOST`).
 //!
-//! Otherwise the subscribers that return first would get empty lists of applications that are well. [`Proxies`] decides, and
-//! the registry replaces a kept instance as soon as its client registers or deregisters it on any node.
+//! Otherwise the subscribers that reconnect first would get empty lists for healthy applications. [`Proxies`] makes the
+//! decisions, and the registry replaces a kept instance as soon as its client registers or deregisters it on any node.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,10 +15,10 @@ use domain::overload::Proxies;
 use engine::clock;
 use engine::discovery::Discovery;
 
-/// Interval at which instances are looked for whose time is over.
+/// Interval at which expired instances are removed.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 
-/// The clients of the registry that are connected through a named proxy.
+/// The naming clients that are connected through a configured proxy.
 #[derive(Debug)]
 pub struct Proxied {
     networks: Vec<Subnet>,
@@ -29,7 +29,7 @@ pub struct Proxied {
 }
 
 impl Proxied {
-    /// No clients yet.
+    /// Creates the tracker with no clients.
     pub fn new(shared: &Shared, registry: &ServiceRegistry) -> Proxied {
         Proxied {
             networks: registry.settings.keep_lost.clone(),
@@ -39,7 +39,8 @@ impl Proxied {
         }
     }
 
-    /// Counts a new client if its connection comes from a named proxy. If so, [`Proxied::ended`] must follow.
+    /// Counts a new client if its connection comes from a configured proxy. If so, [`Proxied::ended`] must be called
+    /// later.
     pub fn opened(&self, address: IpAddr) -> bool {
         let is_proxy = self.networks.iter().any(|network| network.contains(address));
         if is_proxy {
@@ -48,7 +49,7 @@ impl Proxied {
         is_proxy
     }
 
-    /// A connection from a proxy has ended. `lost` is its id if its instances are to be held.
+    /// Records that a connection from a proxy has closed. `lost` is its ID if its instances must be kept.
     pub fn ended(&self, proxy: IpAddr, lost: Option<&Arc<str>>) {
         if let Some(connection) = lost {
             self.discovery
@@ -57,7 +58,7 @@ impl Proxied {
         self.proxies().ended(proxy, lost.cloned());
     }
 
-    /// Removes instances whose time is over. Ends with its task, or at once if no proxy is named.
+    /// Removes expired instances. Runs until its task is cancelled, or returns immediately if no proxy is configured.
     pub async fn run(&self) {
         while !self.networks.is_empty() {
             let before = clock::now();

@@ -1,4 +1,4 @@
-//! Clients that are notified of changes of services, and lists of them for operators.
+//! Service subscribers, and lists of them for operators.
 
 use std::sync::Arc;
 
@@ -28,9 +28,9 @@ pub struct Subscriber {
     pub agent: String,
     /// Name of the application; may be empty.
     pub app: String,
-    /// Clusters that it asks for, separated by commas; empty means all.
+    /// Subscribed clusters, separated by commas; empty means all.
     pub clusters: String,
-    /// The subscriber's id in lists of clients.
+    /// The subscriber's ID in client lists.
     pub id: String,
 }
 
@@ -48,9 +48,9 @@ impl Subscriber {
 pub struct Watchers {
     /// Total number.
     pub count: usize,
-    /// The first of them, sorted by address.
+    /// The first subscribers, sorted by address.
     pub first: Vec<Subscriber>,
-    /// True if `first` lacks subscribers that were asked for, because of `ANSWER_BYTES_MAX`.
+    /// True if `first` was truncated because of `ANSWER_BYTES_MAX`.
     pub is_cut: bool,
 }
 
@@ -58,7 +58,7 @@ impl Watchers {
     /// The subscribers of a page.
     ///
     /// # Errors
-    /// A node has more subscribers up to the end of the page than it can tell another one.
+    /// The page extends beyond the number of subscribers that a node can return to a peer.
     pub fn page(&self, skip: usize, take: usize) -> Result<&[Subscriber]> {
         if self.is_cut {
             return Err(Error::Invalid(format!(
@@ -74,11 +74,11 @@ impl Watchers {
     }
 }
 
-/// Maximum size of the subscribers that a node returns for a service, in bytes. Pages beyond them are refused. Also the
-/// maximum size of the services that it returns for a subscriber.
+/// Maximum size of the subscriber list that a node returns for a service, in bytes. Pages beyond it are rejected. Also
+/// limits the list of services that a node returns for a subscriber.
 pub(super) const ANSWER_BYTES_MAX: usize = 6 << 20;
 
-/// The clients of the registry on this node: what they subscribe to, and what they have registered.
+/// The naming clients of this node, with their subscriptions and registrations.
 #[derive(Debug)]
 pub struct Subscribers {
     pub(super) registry: Arc<ServiceRegistry>,
@@ -90,7 +90,7 @@ pub struct Subscribers {
     /// Services that have lost their last instance.
     pub lost: Arc<LostServices>,
     pub(super) metrics: Arc<Metrics>,
-    /// Ends waiting requests when the server stops.
+    /// Ends waiting requests at shutdown.
     pub(super) stopping: Shutdown,
 }
 
@@ -179,7 +179,7 @@ impl Subscribers {
         all
     }
 
-    /// Statistics of pushes over gRPC and UDP. With `reset`, the average and maximum times start again.
+    /// Statistics of pushes over gRPC and UDP. With `reset`, the average and maximum times are reset.
     pub fn push_state(&self, reset: bool) -> PushState {
         self.naming_push.metrics.state(reset)
     }

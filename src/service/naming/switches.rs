@@ -6,12 +6,12 @@
 //!
 //! | switch | effect |
 //! |---|---|
-//! | `check` | `false`: instances without beats are not removed |
-//! | `clientBeatInterval` | beat interval for clients whose instances ask for none |
-//! | `defaultInstanceEphemeral` | kind of an instance if its registration does not say |
-//! | `lightBeatEnabled` | `false`: clients send full beats |
-//! | `limitedUrlMap` | requests whose target has this prefix are answered with this status |
-//! | `overriddenServerStatus` | the status that this node reports; requests are refused accordingly |
+//! | `check` | `false`: instances without heartbeats are not removed |
+//! | `clientBeatInterval` | heartbeat interval for instances that do not specify one |
+//! | `defaultInstanceEphemeral` | kind of an instance if its registration does not specify one |
+//! | `lightBeatEnabled` | `false`: clients send full heartbeats |
+//! | `limitedUrlMap` | requests whose target has this prefix get this status |
+//! | `overriddenServerStatus` | the status that this node reports; requests are rejected accordingly |
 //! | `pushEnabled` | `false`: subscribers of services are not notified of changes |
 //! | `pushVersion` | lowest versions of SDKs that are notified over UDP |
 
@@ -29,8 +29,8 @@ use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outc
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Shortest beat interval that can be set, ms. All clients would use it, so a very short one would overload the
-/// servers.
+/// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short one would
+/// overload the servers.
 const BEAT_INTERVAL_MIN_MS: u64 = 1_000;
 /// Maximum number of prefixes in `limitedUrlMap`. Every request is compared with all of them.
 const LIMITED_URLS_MAX: usize = 100;
@@ -42,11 +42,11 @@ pub struct Switches {
     masters: Option<Vec<String>>,
     ad_weight_map: BTreeMap<String, i32>,
     default_push_cache_millis: u64,
-    /// Beat interval for clients, ms.
+    /// Heartbeat interval for clients, in milliseconds.
     pub client_beat_interval: u64,
     default_cache_millis: u64,
     distro_threshold: f64,
-    /// If true, instances without beats become unhealthy and are removed.
+    /// If true, instances without heartbeats become unhealthy and are removed.
     pub health_check_enabled: bool,
     auto_change_health_check_enabled: bool,
     distro_enabled: bool,
@@ -63,9 +63,9 @@ pub struct Switches {
     #[serde(rename = "disableAddIP")]
     disable_add_ip: bool,
     send_beat_only: bool,
-    /// If true, clients may send beats without a description of the instance.
+    /// If true, clients may send heartbeats without a description of the instance.
     pub light_beat_enabled: bool,
-    /// Prefixes of request targets, and the status with which such requests are answered.
+    /// Prefixes of request targets, and the status code that is returned for them.
     pub limited_url_map: BTreeMap<String, u16>,
     distro_server_expired_millis: u64,
     push_go_version: String,
@@ -77,7 +77,7 @@ pub struct Switches {
     enable_authentication: bool,
     /// Status that this node reports regardless of its real one.
     pub overridden_server_status: Option<ServerStatus>,
-    /// Kind of an instance if its registration does not say.
+    /// Kind of an instance if its registration does not specify one.
     pub default_instance_ephemeral: bool,
     health_check_white_list: Vec<String>,
     name: &'static str,
@@ -252,7 +252,7 @@ impl Switches {
     }
 }
 
-/// The present switches of this node and where their values come from.
+/// The current switches of this node and the origin of their values.
 #[derive(Debug)]
 pub struct Board {
     current: ArcSwap<Switches>,
@@ -288,7 +288,7 @@ impl SetValues {
 }
 
 impl Board {
-    /// Reads the switches from the replicated state. Blocks.
+    /// Reads the switches from the replicated state. Blocks the thread.
     ///
     /// # Errors
     /// The state cannot be read.
@@ -303,7 +303,7 @@ impl Board {
         Ok(Arc::new(board))
     }
 
-    /// The present switches.
+    /// The current switches.
     pub fn current(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.current.load()
     }
@@ -349,7 +349,7 @@ impl Board {
         self.show(&values);
     }
 
-    /// IMPORTANT: must be called under the lock, so that the newest values are shown last.
+    /// IMPORTANT: must be called under the lock, so that the newest values are published last.
     fn show(&self, values: &SetValues) {
         let switches = values.switches();
         self.discovery.set_expiry(switches.health_check_enabled);
@@ -363,7 +363,7 @@ impl Board {
 }
 
 impl ServiceRegistry {
-    /// The present switches.
+    /// The current switches.
     pub fn switches(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.board.current()
     }
@@ -403,7 +403,7 @@ impl ServiceRegistry {
     }
 }
 
-/// False for the other kinds that share the table of switches.
+/// False for the other kinds of entries that share the switch table.
 fn is_switch(name: &str) -> bool {
     StoredKind::of_switch(name) == StoredKind::Switch
 }
@@ -438,7 +438,7 @@ pub fn version_parts(version: &str) -> Option<[u32; 3]> {
     Some([part()?, part()?, part()?])
 }
 
-/// True for the texts that the Java server accepts as true.
+/// True for the strings that the Java server accepts as true.
 pub fn flag(text: &str) -> bool {
     ["true", "on", "yes", "y", "t", "1"]
         .iter()

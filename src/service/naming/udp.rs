@@ -1,13 +1,13 @@
 //! Notifies SDKs of Nacos 1.x of changes over UDP (nacos-protocol.md, "Services over HTTP").
 //!
-//! A client is notified if it has asked for a list, has named a port, and identifies itself as an SDK that supports
-//! this.
+//! A client is notified if it has requested an instance list, has specified a port, and identifies itself as an SDK
+//! that supports this.
 //!
-//! NOTE: datagrams are only sent to the address from which the TCP request came. Otherwise anyone could make this
-//! server send data to a third party. A client that names a different address, because it is behind an address
-//! translator or because it is malicious, is not notified and relies on asking every ten seconds. Only trusted proxies
-//! (RNACOS_TRUSTED_PROXIES) may name the address of a client. A client gets at most one datagram per service every half
-//! second, and only while it keeps asking.
+//! NOTE: datagrams are only sent to the source address of the TCP request. Otherwise any client could make this server
+//! send data to a third party. A client that reports a different address, because it is behind NAT or because it is
+//! malicious, is not notified and relies on polling every ten seconds. Only trusted proxies (RNACOS_TRUSTED_PROXIES)
+//! may specify the address of a client. A client gets at most one datagram per service every half second, and only
+//! while it keeps polling.
 
 use std::collections::HashMap;
 use std::io::Write;
@@ -36,29 +36,29 @@ use engine::push::{UdpDue, UdpTarget, UdpWho};
 const AT_ONCE: usize = 64;
 /// Datagrams of at least this size are compressed with gzip, which clients detect by its header.
 const COMPRESSED_FROM_BYTES: usize = 1_024;
-/// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must ask.
+/// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must poll for them.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
 /// Above this size, a list cannot fit into a datagram even when compressed.
 const JSON_BYTES_MAX: usize = 2 << 20;
-/// From this size on, a list is compressed on a thread that may block.
+/// Lists of at least this size are compressed on the blocking thread pool.
 const LARGE_BYTES: usize = 64 << 10;
 /// Maximum size of an acknowledgement. Real ones have less than a hundred bytes.
 const ACK_BYTES_MAX: usize = 1_024;
 /// Interval at which expired subscriptions are removed.
 const SWEEP: Duration = Duration::from_secs(5);
 
-/// The part of a list request that concerns notifications.
+/// The UDP subscription parameters of a list request.
 #[derive(Clone, Copy, Debug)]
 pub struct UdpWish<'a> {
     /// The service.
     pub service: &'a ServiceKey,
-    /// Clusters and health that the client asks for.
+    /// The cluster and health filter of the client.
     pub filter: &'a Filter,
-    /// UDP port of the client; 0: no notifications.
+    /// UDP port of the client; 0 disables notifications.
     pub port: u16,
-    /// The address that the client reports; empty: that of the connection.
+    /// The address that the client reports; empty means the address of the connection.
     pub claimed_ip: &'a str,
-    /// Remote address of the connection, or the address named by a trusted proxy.
+    /// Remote address of the connection, or the address reported by a trusted proxy.
     pub peer: IpAddr,
     /// Name and version of the SDK.
     pub agent: &'a str,
@@ -98,7 +98,7 @@ impl Subscribers {
     /// Sends datagrams and receives acknowledgements; never returns.
     ///
     /// # Cancel safety
-    /// Datagrams that were not sent are lost; clients find the changes when they ask.
+    /// Unsent datagrams are lost; clients get the changes at their next poll.
     pub async fn serve_udp(self: Arc<Self>, socket: UdpSocket) {
         let mut sender = Sender {
             subscribers: self,
@@ -116,8 +116,8 @@ impl Subscribers {
             tokio::select! {
                 received = sender.socket.recv_from(&mut buffer) => match failures.check(received) {
                     Some((length, from)) => sender.on_ack(buffer.get(..length).unwrap_or_default(), from),
-                    // The error does not belong to a particular datagram. The pause prevents a broken socket from
-                    // keeping a processor busy.
+                    // The error does not belong to a particular datagram. The pause prevents a busy loop on a broken
+                    // socket.
                     None => tokio::time::sleep(Duration::from_millis(10)).await,
                 },
                 () = push.changed() => {}
@@ -161,7 +161,7 @@ impl Sender {
             if due.is_empty() {
                 return;
             }
-            // While this node does not know all instances, lists could be incomplete and are not sent.
+            // Until this node has loaded all instances, lists could be incomplete and are not sent.
             if self.subscribers.registry.switches().push_enabled
                 && self.subscribers.registry.is_ready().is_ok()
             {
@@ -171,7 +171,7 @@ impl Sender {
         }
     }
 
-    /// Sends the present list of each service. Subscribers with the same clusters get the same bytes.
+    /// Sends the current list of each service. Subscribers with the same clusters get the same bytes.
     async fn send(&mut self, due: Vec<UdpDue>) {
         let mut made: HashMap<(ServiceKey, Box<str>), (u64, Option<Bytes>)> = HashMap::new();
         for due in due {
@@ -188,7 +188,7 @@ impl Sender {
                 }
             };
             let Some(datagram) = datagram else { continue };
-            // If the buffer of the socket is full, the datagram is lost and is repeated like any other.
+            // If the socket buffer is full, the datagram is dropped and retried like any other lost one.
             let _sent = self.socket.try_send_to(&datagram, target.address);
             self.subscribers.udp_push.sent(clock::now(), &due, reference);
         }

@@ -1,4 +1,4 @@
-//! The instances of a service, as readers see them. Adapters get copies and never take the registry's lock.
+//! The instances of a service, as consumers see them. Adapters get copies and never take the registry's lock.
 
 use super::ServiceRegistry;
 use domain::model::{Endpoint, ServiceKey};
@@ -6,10 +6,10 @@ use domain::naming::{Filter, InstanceView, View};
 use engine::error::{Error, Result};
 
 impl ServiceRegistry {
-    /// The instances of a service that a reader with this filter sees; none if the service is unknown.
+    /// The instances of a service that match this filter; none if the service is unknown.
     ///
     /// # Errors
-    /// This node does not know all instances yet. The query can safely be repeated.
+    /// This node has not loaded all instances yet. The query can safely be retried.
     pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
         self.is_ready_for(service)?;
         let view = self
@@ -18,13 +18,13 @@ impl ServiceRegistry {
         Ok(view.unwrap_or_default())
     }
 
-    /// An instance, also a disabled one.
+    /// Returns an instance, even if it is disabled.
     ///
     /// # Errors
     /// There is no such instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<InstanceView> {
         let found = self.discovery.with_registry(|registry, _| {
-            // The address may be spelled in another way.
+            // The address may be spelled differently.
             let place = registry.place_of(service, endpoint);
             let place = if place.cluster == endpoint.cluster {
                 &place
@@ -67,7 +67,7 @@ impl ServiceRegistry {
         self.discovery.figures().services
     }
 
-    /// True if this node is responsible for the beats and health checks of a service.
+    /// True if this node is responsible for the heartbeats and health checks of a service.
     pub fn is_responsible(&self, service: &ServiceKey) -> bool {
         self.discovery.is_responsible(service)
     }

@@ -1,13 +1,13 @@
 //! Pushes changed services to a connected client, and checks whether the client is alive.
 //!
 //! - For each service there is at most one unacknowledged push. The content of a push is determined when it is sent,
-//!   also when it is repeated. A client therefore never receives an old list after a newer one, however slow it is, and
+//!   including on retries. A client therefore never receives an old list after a newer one, however slow it is, and
 //!   always receives the last change.
-//! - A client that does not accept or acknowledge pushes delays nobody else. It costs one mark for each changed service
-//!   and receives the present lists later.
-//! - A connection carries one large list at a time. The next one is made after the acknowledgement.
-//! - A state that the client already knows, from an answer or from a push that covered several changes, is not pushed.
-//! - While this node does not know all instances, nothing is pushed, because clients would believe an empty list.
+//! - A client that does not accept or acknowledge pushes delays no other client. It costs one mark for each changed
+//!   service and receives the current lists later.
+//! - A connection carries one large list at a time. The next one is built after the acknowledgement.
+//! - A state that the client already knows, from a response or from a push that covered several changes, is not pushed.
+//! - Until this node has loaded all instances, nothing is pushed, because clients would trust an empty list.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -27,24 +27,24 @@ pub trait NamingPusher: Sized {
     /// it, and with false if it has not within a few seconds or if sending failed.
     fn carry(&self, service: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 
-    /// Asks the client for a sign of life. Completes with true once it has answered; otherwise the connection is
-    /// closed.
+    /// Sends a liveness probe. Completes with true once the client has responded; otherwise the connection is closed.
     fn prove(&self) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
-/// Maximum size of a client's unacknowledged pushes, in bytes. Beyond it no more are sent. A single push may be larger.
+/// Maximum total size of a client's unacknowledged pushes, in bytes. Above this limit no more are sent. A single push
+/// may be larger.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 
-/// A push in progress.
+/// A push in flight.
 struct Sent {
     subject: WatcherTask,
-    /// The state of the service that it shows.
+    /// The state of the service that the push contains.
     state: Stamp,
     at: Instant,
     bytes: usize,
 }
 
-/// Pushes in progress and their total size.
+/// Pushes in flight and their total size.
 #[derive(Default)]
 struct Unacknowledged {
     pushes: RunningPushes<Sent>,
@@ -77,7 +77,7 @@ impl Subscribers {
 }
 
 /// Serves a client. While `may_push` returns false, an operator has disabled pushes; afterwards the client gets the
-/// present lists.
+/// current lists.
 async fn serve(
     client: &NamingClient,
     pusher: &impl NamingPusher,
@@ -93,8 +93,8 @@ async fn serve(
         tokio::select! {
             due = client.watcher().marks.due() => note(client, due, &mut outbox),
             ended = under_way.ended() => {
-                // Marks are read before the answer is processed: a deregistration that arrived before the answer
-                // requires a new question.
+                // Marks are read before the probe response is processed: a deregistration that arrived before the
+                // response requires a new probe.
                 if let Some(due) = client.watcher().marks.take() {
                     note(client, due, &mut outbox);
                 }
@@ -152,7 +152,7 @@ fn send_all(
     }
 }
 
-/// Handles the end of a push or question.
+/// Handles the result of a push or probe.
 fn note_end(client: &NamingClient, sent: Sent, taken: bool, outbox: &mut Outbox<WatcherTask>) {
     let Sent {
         subject, state, at, ..
@@ -160,7 +160,7 @@ fn note_end(client: &NamingClient, sent: Sent, taken: bool, outbox: &mut Outbox<
     let now = clock::now();
     match (&subject, taken) {
         (WatcherTask::Proof, true) => {
-            // If another question is due, only the answer to that one counts.
+            // If another probe is due, only the response to that one counts.
             if outbox.acked(&subject) {
                 client.reassert();
             }

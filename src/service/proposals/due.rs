@@ -1,6 +1,7 @@
-//! What the leader does to proposals by itself: it publishes them at their given time, and clears away old ones.
+//! The leader's background tasks for proposals: publishing them at their scheduled time, and cleaning up old ones.
 //!
-//! Every node waits for the earliest given time. If two nodes believe that they lead, the state publishes once.
+//! Every node waits for the earliest scheduled time. If two nodes believe that they are the leader, the state machine
+//! still publishes only once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,14 +19,14 @@ use domain::syntax::without_quotes;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Longest wait without a look at the clock: somebody may have corrected it.
+/// Maximum wait before the clock is read again, because it may have been adjusted.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-/// Pause after an attempt that may succeed later, for example once there is a majority again.
+/// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
-/// A time that was missed by more than this is not made up for.
+/// A scheduled time that was missed by more than this is not published late.
 const LATE_MAX_MS: i64 = 3_600_000;
 
-/// Wakes [`publish_due`] when a given time may have changed.
+/// Wakes [`publish_due`] when a scheduled time may have changed.
 #[derive(Debug, Default)]
 pub struct Schedules {
     changed: Notify,
@@ -42,7 +43,7 @@ impl Schedules {
     }
 }
 
-/// Publishes proposals when their time has come and this node leads. Ends with the node.
+/// Publishes proposals at their scheduled time while this node is the leader. Runs until the node stops.
 pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
     let reading = FailureLog::new("reading scheduled proposals that are due");
     let publishing = FailureLog::new("publishing a scheduled proposal");
@@ -57,7 +58,8 @@ pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) 
     }
 }
 
-/// Closes proposals that have stayed outdated, and removes the texts of those that ended long ago. Ends with its task.
+/// Closes proposals that have stayed outdated, and removes the contents of those that ended long ago. Runs until its
+/// task is cancelled.
 pub async fn clear_old(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
     let clearing = FailureLog::new("removing old proposals");
     loop {
@@ -70,28 +72,28 @@ pub async fn clear_old(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, in
     }
 }
 
-/// Time until the next proposal is published; `None`: no time is set.
+/// Time until the next proposal is published; `None` if none is scheduled.
 fn remaining(due_ms: Option<i64>, now_ms: i64) -> Option<Duration> {
     let left_ms = due_ms?.saturating_sub(now_ms);
     Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or_default()))
 }
 
 impl Proposals {
-    /// Waits until a given time has come while this node leads. False: the node ends.
+    /// Waits until a scheduled time is reached while this node is the leader. Returns false if the node is stopping.
     async fn leads_at_due_time(&self) -> bool {
         let mut status = self.log.consensus().status_changes();
         loop {
-            // A change since the look at the state is remembered, so none is missed.
+            // A notification since the state was read is stored, so no change is missed.
             let changed = self.schedules.changed.notified();
             match remaining(self.state.next_due_ms(), clock::wall_ms()) {
                 None => changed.await,
                 Some(Duration::ZERO) => tokio::select! {
                     biased;
                     leading = status.wait_for(|status| status.leads()) => return leading.is_ok(),
-                    // The leader has published it, or somebody has taken the time back.
+                    // The leader has published the proposal, or its schedule was cancelled.
                     () = changed => {}
                 },
-                // Either there is something new, or the time may have come.
+                // Wait until the schedule changes or the time may have been reached.
                 Some(left) => {
                     let _changed = timeout(left.min(CHECK_EVERY), changed).await;
                 }
@@ -99,7 +101,7 @@ impl Proposals {
         }
     }
 
-    /// The error is that of the last proposal that must be tried again. Later times for its configs wait for it.
+    /// Returns the error of the last proposal that must be retried. Later schedules for the same configs wait for it.
     async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
         let Some(now_ms) = wall_clock.trusted_ms() else {
             return Ok(());
@@ -109,7 +111,7 @@ impl Proposals {
             let Some(due_ms) = proposal.due_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
             };
-            // After a jump of the clock, a time may only seem to be missed. Giving it up could not be undone.
+            // After a clock jump, a scheduled time may only appear to be missed. Abandoning it could not be undone.
             let is_in_doubt = now_ms - due_ms > LATE_MAX_MS && wall_clock.settled_ms().is_none();
             if !is_in_doubt && !proposal.changes_any_of(&waiting) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
@@ -122,18 +124,19 @@ impl Proposals {
         result
     }
 
-    /// Publishes a proposal, or stores in it why that is refused. After an error its time is still set.
+    /// Publishes a proposal, or stores the reason for the rejection in it. After an error, the proposal is still
+    /// scheduled.
     async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
         let (id, revision) = (proposal.id, proposal.revision);
         let Err(error) = self.try_to_publish(proposal, late_ms).await else {
             tracing::info!(proposal = id, "published scheduled proposal");
             return Ok(());
         };
-        // It may succeed in a moment, or has succeeded: the next check shows it.
+        // The publish may succeed shortly, or may have succeeded already; the next check shows which.
         if error.retryable() || matches!(error, Error::Indeterminate(_)) {
             return Err(error);
         }
-        // The reason reaches the audit log and webhooks, which get no contents.
+        // The reason is sent to the audit log and webhooks, which must not receive config contents.
         let why = without_quotes(&error.to_string()).to_owned();
         if self
             .unless_changed(Edit::Fail {
@@ -170,7 +173,7 @@ impl Proposals {
         Ok(())
     }
 
-    /// Makes a change as the server. False: somebody has changed or ended the proposal meanwhile.
+    /// Applies an edit as the server. Returns false if the proposal was changed or closed in the meantime.
     async fn unless_changed(&self, edit: Edit) -> Result<bool> {
         match self.commit(&Caller::default(), edit.into()).await {
             Err(Error::Conflict(_) | Error::NotFound(_)) => Ok(false),

@@ -1,4 +1,4 @@
-//! What a caller sees of proposals and rules.
+//! Read access to proposals and approval rules, filtered by the caller's permissions.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -17,9 +17,9 @@ use domain::state::{LEVEL_4, ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
 
-/// Time for which [`programs`] looks back, ms.
+/// Lookback period of [`programs`], in milliseconds.
 const LOOKED_BACK_MS: i64 = 30 * 86_400_000;
-/// Maximum number of audit rows that one question reads.
+/// Maximum number of audit rows that one query reads.
 const ROWS_MAX: usize = 200_000;
 
 type Read<T> = std::result::Result<T, ReadError>;
@@ -30,17 +30,17 @@ type Read<T> = std::result::Result<T, ReadError>;
 pub struct Listed {
     #[serde(flatten)]
     shown: ShownProposal,
-    /// Whether the caller may write all that the proposal changes.
+    /// Whether the caller may write everything that the proposal changes.
     can_publish: bool,
-    /// Whether anyone but the caller has changed it since it was opened. Only in the answer for one proposal.
+    /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_changed_by_others: Option<bool>,
-    /// What stands in its way. Only in the answer for one proposal.
+    /// Problems that would block publishing. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
 }
 
-/// The rules of a namespace. All but `rules` is only filled for administrators.
+/// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
 #[derive(Debug, Default, Serialize)]
 pub struct ShownRules {
     rules: Vec<Rule>,
@@ -79,7 +79,8 @@ impl Proposals {
         .await
     }
 
-    /// What stands in the way of a proposal that was just opened or changed. If that cannot be read, the text says so.
+    /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
+    /// says so.
     pub async fn warnings(&self, id: u64) -> Vec<String> {
         let found = self.read(move |state| {
             let now_ms = clock::wall_ms();
@@ -99,10 +100,10 @@ impl Proposals {
         found.await.unwrap_or_else(|error| vec![error.to_string()])
     }
 
-    /// The texts of a proposal, in the order of its configs.
+    /// The contents of a proposal, in the order of its configs.
     ///
     /// # Errors
-    /// There is none, the caller may not read it, or the tables cannot be read.
+    /// The proposal does not exist, the caller may not read it, or the tables cannot be read.
     pub async fn texts(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedText>> {
         let turn = Arc::clone(&self.reviews).acquire_owned().await;
         let proposal = self.known(id).await?;
@@ -114,10 +115,11 @@ impl Proposals {
         .await
     }
 
-    /// The rules of a namespace. Administrators also see what they mean, or what the `wanted` ones would mean.
+    /// The rules of a namespace. Administrators also see their effect, or the effect that the `wanted` rules would
+    /// have.
     ///
     /// # Errors
-    /// The wanted rules would be refused, or the tables cannot be read.
+    /// The requested rules would be rejected, or the tables cannot be read.
     pub async fn rules(
         &self,
         caller: &Caller,
@@ -147,7 +149,7 @@ impl Proposals {
         .await
     }
 
-    /// How many others must approve a change of a config.
+    /// The number of approvals that a change of a config requires.
     pub fn needed(&self, key: &ConfigKey) -> u32 {
         self.state.approval_rules().needed(key)
     }
@@ -158,8 +160,9 @@ impl Proposals {
     }
 }
 
-/// Whether anyone but `user` has changed the texts or the time of a proposal since it was opened. True if the audit log does
-/// not reach back that far, or if the account is newer than the proposal: its name may have been somebody else's.
+/// Whether any user other than `user` has changed the contents or the schedule of a proposal since it was opened. True
+/// if the audit log does not reach back that far, or if the account is newer than the proposal, because its name may
+/// have belonged to another user.
 fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read<bool> {
     let is_newer = state
         .access()
@@ -183,8 +186,8 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     Ok(is_changed)
 }
 
-/// Who has changed configs of a namespace within 30 days without being a user: these programs fail under a rule. Names of
-/// tokens, or addresses of clients without a login, with the numbers of their changes.
+/// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail under a
+/// rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
 fn programs(state: &Reader, namespace: &NamespaceId) -> Read<BTreeMap<String, u64>> {
     let (directory, since_ms) = (state.access(), clock::wall_ms() - LOOKED_BACK_MS);
     let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);

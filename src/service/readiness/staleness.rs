@@ -1,40 +1,42 @@
-//! Detects that a running node has become stale, and that it is current again. A plain value without a clock.
+//! Detects when a running node becomes stale, and when it recovers. Performs no I/O and reads no clock.
 //!
-//! A node lags only if it makes no progress at all while a current peer is ahead. A slow node stays current, and the
-//! node that is furthest ahead never lags. So load cannot take all nodes out of service.
+//! A node lags only if it makes no progress at all while an up-to-date peer is ahead. A slow node stays current, and
+//! the node that is furthest ahead never lags, so load cannot take all nodes out of service.
 
 use std::time::Duration;
 
 use raft::{Index, NodeId};
 use tokio::time::Instant;
 
-/// Time for which a condition must be observed. The first observation comes up to a second after its beginning.
+/// Time for which a condition must be observed. The first observation comes up to a second after the condition begins.
 const LASTING: Duration = Duration::from_secs(4);
 
-/// Minimum number of observations of it. After a pause of the whole process, two of them can be far apart.
+/// Minimum number of observations of a condition. After a pause of the entire process, two observations can be far
+/// apart.
 const OBSERVATIONS_MIN: u32 = 3;
 
 /// Why the state of a node may be stale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Staleness {
-    /// It is not.
+    /// The state is not stale.
     #[default]
     None,
     /// The node has no leader, and knows of no entry that it is missing.
     Isolated,
-    /// The node was lagging, and now reaches neither a leader nor a current peer. Stale data is better than none then.
+    /// The node was lagging, and now reaches neither a leader nor an up-to-date peer. In that case stale data is better
+    /// than none.
     IsolatedBehind,
-    /// The node applies nothing, and a current peer is ahead.
+    /// The node is not applying entries, and an up-to-date peer is ahead.
     Lagging,
 }
 
 /// The result of one round of status requests to the peers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Observation {
-    /// Its applied index, read after the answers.
+    /// The applied index of this node, read after the responses.
     pub(crate) applied: Index,
     pub(crate) has_leader: bool,
-    /// The current peer with the highest applied index.
+    /// The up-to-date peer with the highest applied index.
     pub(crate) best_peer: Option<(NodeId, Index)>,
 }
 
@@ -48,12 +50,12 @@ pub(crate) struct Detector {
     target: Index,
     stuck: Streak,
     leaderless: Streak,
-    /// Without a leader and without a current peer.
+    /// Consecutive observations without a leader and without an up-to-date peer.
     abandoned: Streak,
 }
 
 impl Detector {
-    /// Takes the observation of a round.
+    /// Processes the observation of a round.
     pub(crate) fn observe(&mut self, now: Instant, seen: Observation) -> Staleness {
         let ahead = seen
             .best_peer

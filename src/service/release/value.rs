@@ -1,4 +1,4 @@
-//! A release as a value: steps, each with what it expects to find. Making one has no effect.
+//! A release as plain data: a list of steps, each with a precondition. Building one has no side effects.
 
 use domain::ai::resource::Put;
 use domain::config::batch::{Expected, Step, StepChange};
@@ -6,52 +6,52 @@ use domain::config::{ConfigId, EarlierChange, Expectation, Publish, Removal};
 use domain::model::{Md5, NamespaceId};
 use domain::state::{BATCH_STEPS_MAX, Command};
 
-/// Maximum size of the texts in one part of a large release, in bytes. A log entry has 12 MiB.
+/// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
 const PART_BYTES_MAX: usize = 8 << 20;
 
 /// A validated publish request.
 #[derive(Debug)]
 pub struct Publication {
     pub(in crate::service) publish: Box<Publish>,
-    /// Whether the text comes from a registry or backup where applications have read it. Then a syntax error is no reason to
-    /// refuse it.
+    /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
+    /// for a syntax error.
     pub(in crate::service) is_copy: bool,
 }
 
 impl Publication {
-    /// Adds what another registry knows of the config's past.
+    /// Attaches the config's history from another registry.
     pub(in crate::service) fn with_earlier(mut self, earlier: Vec<EarlierChange>) -> Publication {
         self.publish.earlier = earlier;
         self
     }
 
-    /// Says that applications elsewhere read this text already.
+    /// Marks the content as already in use by applications elsewhere.
     pub(in crate::service) fn into_copy(mut self) -> Publication {
         self.is_copy = true;
         self
     }
 }
 
-/// Changes that are made together: all of them, or none. The default has no step yet.
+/// Changes that are applied atomically. The default has no steps.
 #[derive(Clone, Debug, Default)]
 pub struct Release {
     pub(super) steps: Vec<Step>,
     pub(super) form: Form,
     /// As [`Publication::is_copy`], for all steps.
     pub(super) is_copy: bool,
-    /// The MCP server, agent, prompt or skill that is changed. Its permission counts, and not those of its configs.
+    /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
     pub(super) subject: Option<(NamespaceId, String)>,
 }
 
 /// The kind of log entry that a release becomes.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Form {
-    /// Any steps.
+    /// Arbitrary steps.
     #[default]
     Together,
-    /// One publish or removal, as the SDKs make it. Every feature level has it.
+    /// A single publish or removal, as SDKs send it. Supported at every feature level.
     Plain,
-    /// Removals of configs that still have these ids. Every feature level has it.
+    /// Removals of configs that still have these IDs. Supported at every feature level.
     Listed(Vec<ConfigId>),
     /// A change of a prompt or a skill, without steps.
     Resource(Box<Put>),
@@ -94,7 +94,7 @@ impl Release {
         }
     }
 
-    /// Removes configs that were chosen from a list. One that was deleted and created again since then stays.
+    /// Removes configs that were selected from a list. A config that has been deleted and recreated since is kept.
     pub(in crate::service) fn of_listed(chosen: impl Iterator<Item = (Removal, ConfigId)>) -> Release {
         let steps = chosen.map(|(removal, id)| (Step::remove(removal, Expected::Anything), id));
         let (steps, ids) = steps.unzip();
@@ -105,7 +105,7 @@ impl Release {
         }
     }
 
-    /// Begins a release of the configs that make up an MCP server or an agent.
+    /// Starts a release of the configs that make up an MCP server or an agent.
     pub(in crate::service) fn of_ai(namespace: &NamespaceId, name: &str) -> Release {
         Release {
             subject: Some((namespace.clone(), name.to_owned())),
@@ -113,7 +113,7 @@ impl Release {
         }
     }
 
-    /// Adds a publish. Its own condition (`casMd5`) gives way to `expected`.
+    /// Adds a publish. `expected` replaces its own precondition (`casMd5`).
     pub fn publish(&mut self, publication: Publication, expected: Expected) {
         let publish = Publish {
             expectation: Expectation::None,
@@ -123,12 +123,12 @@ impl Release {
         self.steps.push(Step::publish(publish, expected));
     }
 
-    /// Adds a removal. It is not an error if there is nothing to remove, unless something is expected.
+    /// Adds a removal. It is not an error if there is nothing to remove, unless `expected` requires it.
     pub fn remove(&mut self, removal: Removal, expected: Expected) {
         self.steps.push(Step::remove(removal, expected));
     }
 
-    /// Whether it changes nothing.
+    /// Whether the release changes nothing.
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty() && !matches!(self.form, Form::Resource(_))
     }
@@ -160,7 +160,8 @@ impl Release {
         parts
     }
 
-    /// Gives the release the form that a proposal can hold: the condition of a plain publish becomes that of its step.
+    /// Converts the release into the form that a proposal can store: the precondition of a plain publish becomes that
+    /// of its step.
     pub(super) fn prepare_for_proposal(&mut self) {
         for step in &mut self.steps {
             let StepChange::Publish(publish) = &mut step.change else {

@@ -1,4 +1,4 @@
-//! The latest messages that this node has sent to each webhook. They are kept in memory.
+//! The latest delivery attempts of this node for each webhook, kept in memory.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -9,27 +9,27 @@ use super::{HOOKS_MAX, Webhooks};
 use crate::service::questions::Question;
 use engine::error::Result;
 
-/// Maximum number of attempts that are kept of a webhook.
+/// Maximum number of attempts that are kept per webhook.
 const KEPT_MAX: usize = 50;
 
 /// An attempt to send a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Attempt {
-    /// When it began, ms since 1970.
+    /// Start time, as Unix time in milliseconds.
     pub(super) at_ms: i64,
     pub(super) took_ms: i64,
     /// Number of changes in the message.
     pub(super) changes: usize,
-    /// Number of troubles in the message.
+    /// Number of alerts in the message.
     pub(super) troubles: usize,
     pub(super) is_accepted: bool,
-    /// Status of the answer; `None`: there was none.
+    /// HTTP status of the response; `None` if there was no response.
     pub(super) status: Option<u16>,
     pub(super) error: String,
 }
 
-/// For each number, the id of the webhook that has it, and its attempts, oldest first.
+/// For each hook number, the ID of the webhook that has it, and its attempts, oldest first.
 #[derive(Debug, Default)]
 pub(in crate::service) struct Attempts(Mutex<[(String, VecDeque<Attempt>); HOOKS_MAX as usize]>);
 
@@ -47,7 +47,7 @@ impl Attempts {
         kept.push_back(attempt);
     }
 
-    /// The answer to [`Question::Deliveries`].
+    /// Handles [`Question::Deliveries`].
     pub(in crate::service) fn of(&self, hook: &str) -> Vec<Attempt> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.iter().filter(|(id, _)| id == hook);
@@ -56,10 +56,10 @@ impl Attempts {
 }
 
 impl Webhooks {
-    /// The latest attempts of all nodes to send to a webhook, newest first.
+    /// The latest delivery attempts for a webhook on all nodes, newest first.
     ///
     /// # Errors
-    /// There is none with this number.
+    /// There is no hook with this number.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<Attempt>> {
         let id = self.known(number)?.id;
         let mut all = self.attempts.of(&id);

@@ -1,7 +1,7 @@
 //! Delivers the messages of one hook.
 //!
-//! Each hook has a task on every node, and that of the leader works. A node that is cut off may believe for some seconds that
-//! it leads; a change may then be sent twice, which receivers must expect anyway.
+//! Each hook has a task on every node, but only the leader's task sends. A partitioned node may believe for a few
+//! seconds that it is still the leader; a change may then be sent twice, which receivers must expect anyway.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,36 +25,37 @@ use engine::clock;
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Interval in which new rows are read.
+/// Interval at which new rows are read.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// Changes are gathered until there was none for [`CHECK_EVERY`], but no longer than this.
+/// Changes are batched until there was none for [`CHECK_EVERY`], but no longer than this.
 const GATHER_MAX: Duration = Duration::from_secs(30);
-/// Pauses after failed attempts; the last one is repeated.
+/// Backoff delays after failed attempts; the last one is repeated.
 const AGAIN_AFTER: [Duration; 3] = [
     Duration::from_secs(5),
     Duration::from_secs(30),
     Duration::from_mins(10),
 ];
-/// The server gives up after failing for this time.
+/// The server stops retrying after failing for this long.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 /// The position is written to the log at most this often.
 const STORE_EVERY: Duration = Duration::from_secs(10);
-/// Interval in which the position is written although nothing was sent.
+/// Interval at which the position is written even if nothing was sent.
 const STORE_IDLE_EVERY: Duration = Duration::from_mins(10);
-/// Longest pause that a receiver can ask for. The shortest is the first of [`AGAIN_AFTER`].
+/// Maximum retry delay that a receiver can request. The minimum is the first of [`AGAIN_AFTER`].
 const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
-/// Status by which a receiver asks for no more messages.
+/// Status with which a receiver requests no more messages.
 const GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
 const TOO_LARGE: u16 = 413;
 /// Number of rows that are read at a time.
 const ROWS_MAX: usize = 2_000;
-/// A restored cluster numbers its rows from where the backup ended, so receivers may know these numbers. Its messages add the
-/// time of the restore in ms, times this factor. No cluster makes so many changes in a millisecond, and the sum stays below
-/// 2^53, which any reader of JSON can hold.
+/// A restored cluster numbers its rows from where the backup ended, so receivers may have seen these numbers. Its
+/// messages therefore add the restore time in milliseconds, multiplied by this factor. No cluster makes this many
+/// changes in a millisecond, and the sum stays below 2^53, which any JSON parser can represent.
 const NUMBERS_PER_MS: u64 = 1_000;
 
-/// Delivers the messages of the hook with this number whenever this node leads. Ends with its own task.
+/// Delivers the messages of the hook with this number whenever this node is the leader. Runs until its task is
+/// cancelled.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
     let mut delivery: Option<Delivery> = None;
     let failures = FailureLog::new("reading or storing the changes for a webhook");
@@ -82,7 +83,7 @@ fn selected_rows(
     filter: &Filter,
     rows: Vec<(u64, Record)>,
 ) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
-    // A proposal that has ended long ago has no configs.
+    // A proposal that ended long ago has no configs.
     let proposed = |id| {
         Ok(state
             .proposal(id)?
@@ -101,38 +102,39 @@ struct Delivery {
     hook: Hook,
     sender: Sender,
     progress: Progress,
-    /// What the log has.
+    /// The position that is stored in the log.
     stored: Progress,
     stored_at: Instant,
     gathered: Gathered,
     /// Number of the first row that was not read.
     read: u64,
-    /// Maximum number of changes, and of troubles, in a message. Halved when the receiver says that a message is too large.
+    /// Maximum number of changes, and of alerts, in a message. Halved when the receiver reports that a message is too
+    /// large.
     changes_max: usize,
     /// Number of failed attempts since the last message that was accepted.
     attempts: usize,
-    /// No attempt is made before.
+    /// Earliest time of the next attempt.
     due: Instant,
     /// Time of the last attempt.
     sent_at: Option<Instant>,
 }
 
-/// What waits for the next message.
+/// The batch for the next message.
 struct Gathered {
     /// Rows of the audit log with their numbers.
     changes: Vec<(u64, Record)>,
     /// Added to the numbers of rows in messages.
     offset: u64,
     troubles: Troubles,
-    /// The newest findings that `troubles` has heard of.
+    /// The latest findings that `troubles` has processed.
     noted: Option<Arc<Findings>>,
     /// When the first of the changes was read.
     since: Instant,
 }
 
 impl Delivery {
-    /// The delivery that runs now: the one from before, unless the hook was changed or resumed. `None` if the hook is off, or
-    /// another node leads.
+    /// The current delivery: the previous one, unless the hook was changed or resumed. `None` if the hook is disabled,
+    /// or another node is the leader.
     fn current(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
@@ -187,14 +189,14 @@ impl Delivery {
         } else if (is_quiet || is_late || has_troubles) && webhooks.pace.admit(&self.hook, now) {
             self.send(webhooks).await;
             if self.keep_troubles() || self.progress.is_stopped {
-                // At once, so that a new leader seldom repeats a message.
+                // Store immediately, so that a new leader rarely repeats a message.
                 return self.store_now(webhooks).await;
             }
         }
         self.store(webhooks).await
     }
 
-    /// Notes what is wrong since the leader's last look, or not any more.
+    /// Queues the alerts that were raised or resolved since the leader's last check.
     fn note_troubles(&mut self, webhooks: &Webhooks, registry: &Discovery) {
         let Gathered { troubles, noted, .. } = &mut self.gathered;
         let is_new = |found: &Arc<Findings>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
@@ -208,7 +210,7 @@ impl Delivery {
         self.keep_troubles();
     }
 
-    /// Puts the troubles that the receiver knows into the position. True if they differ from those there.
+    /// Copies the alerts that the receiver knows into the position. Returns true if they changed.
     fn keep_troubles(&mut self) -> bool {
         let known = self.gathered.troubles.to_store();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
@@ -218,7 +220,7 @@ impl Delivery {
         true
     }
 
-    /// Reads the next rows. True if none of them is for this hook.
+    /// Reads the next rows. Returns true if none of them is for this hook.
     async fn gather(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.gathered.changes.len();
         while self.gathered.changes.len() < CHANGES_MAX {
@@ -233,7 +235,7 @@ impl Delivery {
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
             let (rows, count, restored_ms) = rows.map_err(unreadable)?;
             self.gathered.offset = restored_ms * NUMBERS_PER_MS;
-            // Trimmed before they were read.
+            // These rows were trimmed before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
             if count == 0 {
@@ -295,7 +297,7 @@ impl Delivery {
         self.note_failure(webhooks, answered, now_ms);
     }
 
-    /// Decides when the message is sent again, if at all.
+    /// Decides when to retry the message, if at all.
     fn note_failure(&mut self, webhooks: &Webhooks, answered: ReceiverAnswer, now_ms: i64) {
         let now = clock::now();
         if let Some(asked) = answered.retry_after {
@@ -314,7 +316,7 @@ impl Delivery {
         self.progress.error = answered.error;
     }
 
-    /// Writes the position to the log if it is time.
+    /// Writes the position to the log if that is due.
     async fn store(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
         if self.progress == self.stored || now < self.stored_at + STORE_EVERY {
@@ -331,7 +333,7 @@ impl Delivery {
         self.store_now(webhooks).await
     }
 
-    /// Stores nothing if somebody has resumed the hook meanwhile: the next delivery begins where that says.
+    /// Stores nothing if the hook was resumed in the meantime; the next delivery starts from the resumed position.
     async fn store_now(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
         let seen = webhooks.documents.seen::<Progress>(&self.number);

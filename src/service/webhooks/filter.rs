@@ -1,4 +1,4 @@
-//! Which changes a hook is told of.
+//! Selects the changes that a hook is notified of.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use domain::kinds::{Action, StoredKind, Subject, Topic};
 use domain::proposal::Proposed;
 use domain::state::{ReadError, Record};
 
-/// A kind of change.
+/// A kind of event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -19,41 +19,42 @@ pub enum Kind {
     Proposal,
     /// Administrators change users, permissions, namespaces, services and switches.
     Administration,
-    /// Services lose their last instance, and get one again.
+    /// Services lose their last instance, and recover.
     Service,
-    /// Nodes do not answer, and are back.
+    /// Nodes become unreachable, and recover.
     Node,
-    /// Logins from an address are refused because of many wrong passwords.
+    /// Logins from an address are blocked because of too many failed attempts.
     Login,
     /// Backups fail, and succeed again.
     Backup,
-    /// A proxy fails, and the instances behind it are kept. Hooks for `Service` are told of it.
+    /// A proxy fails, and the instances behind it are kept. Sent to hooks that subscribe to `Service`.
     Proxy,
 }
 
-/// What a hook is told. Empty texts and lists mean everything; in texts `*` stands for any characters.
+/// The events that a hook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Filter {
-    /// Kinds of changes.
+    /// Kinds of events.
     pub kinds: Vec<Kind>,
-    /// Namespace of whatever belongs to one.
+    /// Namespace, for events that belong to one.
     pub namespace_id: String,
     /// Group of configs and services.
     pub group_name: String,
-    /// Data id of configs, and name of services.
+    /// Data ID of configs, and name of services.
     pub data_id: String,
 }
 
 impl Filter {
-    /// A row of the audit log as the hook is told of it; `None` if it is not. `proposed` returns the configs of a proposal.
+    /// An audit row as it is sent to the hook; `None` if the filter excludes it. `proposed` returns the configs of a
+    /// proposal.
     pub(super) fn select(
         &self,
         mut record: Record,
         proposed: impl FnOnce(u64) -> Result<Vec<Proposed>, ReadError>,
     ) -> Result<Option<Record>, ReadError> {
         let Some(action) = Action::from_name(&record.action) else {
-            // Nothing shows which namespace the row is about.
+            // The namespace of the row cannot be determined.
             let is_told = self.has_kind(Kind::Administration) && self.namespace_id.is_empty();
             return Ok(is_told.then_some(record));
         };
@@ -69,7 +70,7 @@ impl Filter {
         if self.covers(subject) {
             return Ok(Some(record));
         }
-        // The row of a proposal names only its first config. The hook gets the first one that it may hear of.
+        // The row of a proposal names only its first config. The hook gets the first one that matches its filter.
         let Some((id, rest)) = Record::proposal_in(&record.target).filter(|_| kind == Kind::Proposal) else {
             return Ok(None);
         };
@@ -88,20 +89,20 @@ impl Filter {
         self.kinds.is_empty() || self.kinds.contains(&kind)
     }
 
-    /// Whether the patterns match a text of the form `namespace:group:type/name`.
+    /// Whether the patterns match a string of the form `namespace:group:type/name`.
     pub(super) fn covers_resource(&self, kind: StoredKind, text: &str) -> bool {
         Subject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
     }
 
-    /// Whether the patterns match as much as a subject has of namespace, group and name.
+    /// Whether the patterns match the namespace, group and name of a subject, as far as it has them.
     fn covers(&self, subject: Subject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
-            // That of a permission is a pattern itself.
+            // The namespace of a permission is itself a pattern.
             matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
         });
         let has_item = subject.item.is_none_or(|(group, name)| {
-            // These configs describe tools with their credentials. No hook is told of them.
+            // These configs describe tools with their credentials, so they are never sent to a hook.
             group != mcp::TOOLS && matches(&self.group_name, group) && matches(&self.data_id, name)
         });
         has_namespace && has_item

@@ -1,4 +1,4 @@
-//! The formats of messages: the plain one, and those that chat programs accept.
+//! Message formats: the plain one, and those of chat services.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -19,22 +19,22 @@ pub(super) const SECRET_PREFIX: &str = "whsec_";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Format {
-    /// JSON with all details, signed as Standard Webhooks say.
+    /// JSON with all details, signed according to Standard Webhooks.
     #[default]
     Plain,
-    /// A robot of DingTalk.
+    /// A DingTalk bot.
     DingTalk,
-    /// A robot of Feishu or Lark.
+    /// A Feishu or Lark bot.
     Feishu,
-    /// A robot of WeCom.
+    /// A WeCom bot.
     WeCom,
-    /// An incoming webhook of Slack.
+    /// A Slack incoming webhook.
     Slack,
 }
 
 /// A request to a receiver.
 pub(super) struct Payload {
-    /// Added to the query of the address.
+    /// Appended to the query string of the URL.
     pub(super) query: String,
     pub(super) body: Bytes,
 }
@@ -45,7 +45,7 @@ impl Format {
         serde_json::from_value(Value::from(name)).ok()
     }
 
-    /// Messages a minute. The rest is gathered. Chat programs refuse more than 20.
+    /// Maximum number of messages per minute; additional changes are batched. Chat services reject more than 20.
     pub(super) fn per_minute(self) -> usize {
         match self {
             Format::Plain => 60,
@@ -62,7 +62,8 @@ impl Format {
         Ok(())
     }
 
-    /// The request for a message, signed with the secret as the receiver wants it. The plain format is signed in headers.
+    /// The request for a message, signed with the secret as the receiver requires. The plain format is signed in
+    /// headers.
     pub(super) fn payload(self, message: &Message, language: Language, secret: &str, now_ms: i64) -> Payload {
         let text = message.text(language);
         let (mut query, seconds) = (String::new(), now_ms.div_euclid(1_000));
@@ -85,7 +86,7 @@ impl Format {
                 let text = without_mentions(&text);
                 let mut body = json!({"msg_type": "text", "content": {"text": text}});
                 if !secret.is_empty() {
-                    // The text to sign is the key here, and nothing is signed.
+                    // Here the string to sign is used as the key, and the signed message is empty.
                     let signature = hmac(format!("{seconds}\n{secret}").as_bytes(), b"");
                     body["timestamp"] = seconds.to_string().into();
                     body["sign"] = signature.into();
@@ -97,7 +98,8 @@ impl Format {
         Payload { query, body }
     }
 
-    /// Whether an answer with a good status means that the message was accepted. Chat programs answer with a code.
+    /// Whether a response with a success status means that the message was accepted. Chat services return a result code
+    /// in the body.
     pub(super) fn accepts(self, body: &[u8]) -> std::result::Result<(), String> {
         if matches!(self, Format::Plain | Format::Slack) {
             return Ok(());
@@ -118,14 +120,14 @@ impl Format {
     }
 }
 
-/// The text without markup. Otherwise `<!channel>` in the reason of a change would call everybody.
+/// Escapes Slack markup. Otherwise `<!channel>` in the reason of a change would notify the entire channel.
 fn plain_for_slack(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")
 }
 
-/// The text without what calls people: `<@ID>` in WeCom, and `<at …>` in Feishu.
+/// Neutralizes mentions: `<@ID>` in WeCom, and `<at …>` in Feishu.
 fn without_mentions(text: &str) -> String {
     let starts = ["@", "at", "At", "aT", "AT"];
     let mut text = starts.iter().fold(text.to_owned(), |text, start| {

@@ -1,4 +1,4 @@
-//! A hook and how far it is, as they are stored.
+//! The stored form of a hook and its delivery position.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -16,29 +16,29 @@ use engine::probe::Guard;
 
 /// Maximum length of names and patterns, in bytes.
 const TEXT_MAX: usize = 256;
-/// Maximum length of addresses and secrets, in bytes.
+/// Maximum length of URLs and secrets, in bytes.
 const SECRET_MAX: usize = 2_048;
 
 /// A hook.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Hook {
-    /// Random; tells it from an earlier hook with the same number.
+    /// Random ID that distinguishes the hook from an earlier one with the same number.
     pub id: String,
     /// Name of the webhook.
     pub name: String,
-    /// Address of the receiver.
+    /// URL of the receiver.
     pub url: String,
     /// Secret for signatures; empty for none.
     pub secret: String,
     /// Format of the messages.
     pub form: Format,
-    /// Language of messages for chats. Only another one than English is stored, which needs feature level 4.
+    /// Language of chat messages. Only stored if it is not English, which requires feature level 4.
     #[serde(skip_serializing_if = "Language::is_default")]
     pub language: Language,
-    /// What it is told.
+    /// The events that the hook subscribes to.
     pub filter: Filter,
-    /// Whether it is told anything.
+    /// Whether the hook is enabled.
     pub is_on: bool,
 }
 
@@ -50,22 +50,22 @@ impl Document for Hook {
     }
 }
 
-/// A new or changed hook. What is `None` stays as it is.
+/// A new or changed hook. Fields that are `None` are left unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct HookChange {
     /// Name of the webhook.
     pub name: Option<String>,
-    /// Address of the receiver.
+    /// URL of the receiver.
     pub url: Option<String>,
-    /// Secret for signatures. A new hook in the plain format gets one if there is none.
+    /// Secret for signatures. One is generated for a new hook in the plain format if none is given.
     pub secret: Option<String>,
     /// Format of the messages.
     pub form: Option<Format>,
-    /// Language of messages for chats.
+    /// Language of chat messages.
     pub language: Option<Language>,
-    /// What it is told.
+    /// The events that the hook subscribes to.
     pub filter: Option<Filter>,
-    /// Whether it is told anything.
+    /// Whether the hook is enabled.
     pub is_on: Option<bool>,
 }
 
@@ -85,7 +85,8 @@ impl Hook {
         host.to_owned()
     }
 
-    /// Address and port, if the URL has an address instead of a name. Names are resolved when a message is sent.
+    /// IP address and port, if the URL contains an IP address instead of a host name. Names are resolved when a message
+    /// is sent.
     fn address(&self) -> Option<(IpAddr, u16)> {
         let uri: Uri = self.url.parse().ok()?;
         let address = uri.host()?.trim_matches(['[', ']']).parse().ok()?;
@@ -96,7 +97,7 @@ impl Hook {
         Some((address, uri.port_u16().unwrap_or(port)))
     }
 
-    /// Refuses an address to which no message would be sent.
+    /// Rejects an address that would be blocked at delivery time.
     pub(super) fn check_address(&self, guard: &Guard) -> Result<()> {
         if client::http::Url::parse(&self.url).is_err() {
             return Err(Error::Invalid(
@@ -112,7 +113,7 @@ impl Hook {
         }
     }
 
-    /// Changes what is given.
+    /// Applies the fields that are set.
     pub(super) fn change(&mut self, change: HookChange) -> Result<()> {
         let HookChange {
             name,
@@ -171,23 +172,23 @@ impl Hook {
     }
 }
 
-/// How far a hook is.
+/// The delivery position of a hook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Progress {
     /// Number of the first audit row that was not sent.
     pub(super) next: u64,
-    /// Number of rows that somebody has left out, or that were trimmed. The next message tells it.
+    /// Number of rows that were skipped by an operator or trimmed. The next message reports it.
     pub(super) missed: u64,
-    /// Since when the receiver does not accept messages, ms since 1970.
+    /// Time since which deliveries have been failing, as Unix time in milliseconds.
     pub(super) failing_since_ms: Option<i64>,
-    /// Why not.
+    /// The last delivery error.
     pub(super) error: String,
-    /// Whether the server has given up.
+    /// Whether the server has stopped retrying.
     pub(super) is_stopped: bool,
-    /// Counts how often somebody has sent again. The delivery then begins anew.
+    /// Number of times that the hook was resumed. A change restarts the delivery.
     pub(super) resumed: u64,
-    /// What is wrong, as far as the hook was told.
+    /// The active alerts that the hook has been notified of.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) troubles: BTreeSet<Trouble>,
 }
@@ -201,7 +202,7 @@ impl Document for Progress {
 }
 
 impl Progress {
-    /// A position at this row that replaces the one that was seen, and makes the delivery begin anew.
+    /// A position at this row that replaces the one that was read, and restarts the delivery.
     pub(super) fn starting_at(next: u64, seen: &Seen) -> Progress {
         // No delivery runs with a position that cannot be read, so its count does not matter.
         let before = seen.value::<Progress>().ok().flatten();
@@ -236,7 +237,7 @@ mod tests {
         ] {
             assert!(is_refused(refused, &guard), "{refused}");
         }
-        // Names can change until a message is sent.
+        // Host names can resolve differently by the time a message is sent.
         for fine in [
             "http://10.0.0.1/x",
             "https://chat.example:8443/x",

@@ -1,4 +1,4 @@
-//! What a message says.
+//! The content of webhook messages.
 
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
@@ -13,9 +13,9 @@ use domain::syntax::without_quotes;
 /// Maximum number of changes in a message. An import of this many configs is one message.
 pub(super) const CHANGES_MAX: usize = 10_000;
 
-/// Number of changes, and of troubles, in the text for people.
+/// Maximum number of changes, and of alerts, in the human-readable text.
 const LINES_MAX: usize = 10;
-/// Maximum length of that text in bytes. WeCom accepts 2,048.
+/// Maximum length of the human-readable text, in bytes. WeCom accepts 2,048.
 pub(super) const TEXT_BYTES_MAX: usize = 2_000;
 
 /// A message in the plain format. Other formats contain only its text.
@@ -24,17 +24,17 @@ pub(super) const TEXT_BYTES_MAX: usize = 2_000;
 pub(super) struct Message {
     /// `changes` or `test`.
     r#type: &'static str,
-    /// Id of the cluster.
+    /// ID of the cluster.
     cluster_id: String,
-    /// Name of the cluster, if it has one, or the beginning of its id.
+    /// Name of the cluster if it has one, or else a prefix of its ID.
     cluster: String,
-    /// Time of the message, ms since 1970.
+    /// Time of the message, as Unix time in milliseconds.
     sent_ms: i64,
-    /// Number of changes before these that the receiver is not told of.
+    /// Number of changes before these that were not sent to the receiver.
     missed: u64,
-    /// In the order in which they were made.
+    /// The changes, oldest first.
     changes: Vec<ReportedChange>,
-    /// What is wrong since the last message, or not any more.
+    /// Alerts that were raised or resolved since the last message.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     troubles: Vec<TroubleNotice>,
 }
@@ -56,10 +56,10 @@ struct ReportedChange {
     old_md5: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     new_md5: Option<String>,
-    /// Id of the release that has made the change.
+    /// ID of the release that made the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     release: Option<u64>,
-    /// The history of a config, or a proposal, in the console, which shows the difference.
+    /// Link to the config history or proposal in the console, which shows the diff.
     #[serde(skip_serializing_if = "Option::is_none")]
     link: Option<String>,
 }
@@ -72,7 +72,8 @@ pub(super) fn test(node: &ThisNode, now_ms: i64) -> Message {
     }
 }
 
-/// A message about changes and troubles. `offset` is added to the numbers of the changes; `missed` were left out before them.
+/// A message about changes and alerts. `offset` is added to the numbers of the changes; `missed` is the number of
+/// changes that were skipped before them.
 pub(super) fn changes(
     node: &ThisNode,
     records: &[(u64, Record)],
@@ -102,7 +103,7 @@ pub(super) fn changes(
                 address: record.address.clone(),
                 action: record.action.clone(),
                 target: record.target.clone(),
-                // Nodes of version 0.3 add whole syntax errors to reasons.
+                // Nodes of version 0.3 append complete syntax errors to reasons.
                 reason: without_quotes(&record.reason).to_owned(),
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
@@ -113,7 +114,7 @@ pub(super) fn changes(
     }
 }
 
-/// The page in the console that shows the difference.
+/// The console page that shows the diff.
 fn link(node: &ThisNode, record: &Record) -> Option<String> {
     let subject = Subject::of(Action::from_name(&record.action)?, &record.target);
     let page = match subject.kind {
@@ -128,7 +129,7 @@ fn link(node: &ThisNode, record: &Record) -> Option<String> {
 }
 
 impl Message {
-    /// A few sentences for people. Troubles come first, so that no limit cuts them off.
+    /// The human-readable text. Alerts come first, so that no limit truncates them.
     pub(super) fn text(&self, language: Language) -> String {
         let head = match (self.r#type, self.changes.len()) {
             ("test", _) => ["{0}: this is a test.", "{0}：这是一条测试消息。"],
@@ -172,8 +173,9 @@ impl Message {
         text
     }
 
-    /// What tells the message from others of the same hook. Receivers drop a message whose id they know, so it is the same
-    /// for the same content, and only then. Troubles and tests have no numbers: `round` tells them from equal earlier ones.
+    /// The deduplication key of the message within its hook. Receivers drop a message whose ID they have seen, so the
+    /// key is the same if and only if the content is. Alerts and tests have no numbers, so `round` distinguishes them
+    /// from identical earlier ones.
     pub(super) fn mark(&self, round: u64) -> String {
         let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
         let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);
@@ -233,7 +235,7 @@ mod tests {
             std::collections::BTreeSet::from(marks(1, 7)).len(),
             contents.len()
         );
-        // Another leader repeats changes under their id. A node that is lost again is news.
+        // Another leader resends changes with the same ID. A node that is lost again is a new alert.
         assert_eq!(marks(1, 7)[..2], marks(1, 8)[..2]);
         assert_ne!(marks(1, 7)[3], marks(1, 8)[3]);
     }

@@ -1,4 +1,4 @@
-//! Finds out what is wrong in the cluster, so that webhooks can report it.
+//! Detects problems in the cluster, so that webhooks can report them as alerts.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,31 +19,31 @@ use domain::state::LEVEL_4;
 use engine::clock;
 use engine::discovery::Discovery;
 
-/// Interval in which the leader looks. A node must be silent twice in a row, so that a restart is not told.
+/// Interval of the leader's checks. A node must be unreachable twice in a row, so that a restart is not reported.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-/// Time for which an address whose logins are refused counts as trouble, ms.
+/// Time for which a locked-out address counts as an active alert, in milliseconds.
 const REFUSED_MS: i64 = 300_000;
 
-/// The background task that collects troubles, with the parts that it asks.
+/// The background task that collects alerts, with the services that it queries.
 pub struct Monitor {
-    /// Gets the result.
+    /// Receives the result.
     pub webhooks: Arc<Webhooks>,
-    /// Knows the addresses whose logins are refused.
+    /// Reports the addresses that are locked out.
     pub access: Arc<Access>,
-    /// Knows whether backups fail.
+    /// Reports whether backups fail.
     pub backups: Arc<Backups>,
-    /// Knows the proxies that have failed.
+    /// Reports the proxies that have failed.
     pub proxied: Arc<Proxied>,
     /// Returns the services that have lost all instances.
     pub lost_services: Box<dyn Fn() -> Vec<ServiceKey> + Send + Sync>,
-    /// Knows the members that this node is connected to.
+    /// Reports the members that this node is connected to.
     pub discovery: Arc<Discovery>,
-    /// For the troubles that only other nodes know.
+    /// Queries the alerts that only other nodes know.
     pub others: OtherNodes,
 }
 
 impl Monitor {
-    /// Checks for troubles while this node leads. Ends with its task.
+    /// Checks for problems while this node is the leader. Runs until its task is cancelled.
     pub async fn run(self) {
         let mut silent = BTreeSet::new();
         loop {
@@ -105,7 +105,7 @@ impl Monitor {
     }
 }
 
-/// What only this node knows: the answer to [`Question::Troubles`].
+/// The alerts that only this node knows. Handles [`Question::Troubles`].
 pub(in crate::service) fn troubles_here(
     access: &Access,
     backups: &Backups,

@@ -1,6 +1,7 @@
-//! Limits how often receivers get messages.
+//! Rate-limits the messages to each receiver.
 //!
-//! Chat programs count by robot, and block one that gets too many. So all hooks of one robot share its limit.
+//! Chat services count messages per bot, and block a bot that gets too many. All hooks of one bot therefore share its
+//! limit.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,30 +13,30 @@ use tokio::time::Instant;
 use super::format::Format;
 use super::hook::Hook;
 
-/// Time in which the number of messages is limited.
+/// The rate limit window.
 const WITHIN: Duration = Duration::from_mins(1);
 
-/// What this node has lately sent to each receiver. Others are forgotten.
+/// Recent messages of this node, by receiver. Idle receivers are evicted.
 #[derive(Default)]
 pub(super) struct Pace(Mutex<HashMap<String, Sent>>);
 
 #[derive(Default)]
 struct Sent {
-    /// Times of the newest messages within [`WITHIN`], no more than are allowed.
+    /// Times of the latest messages within [`WITHIN`], at most as many as the limit allows.
     times: VecDeque<Instant>,
-    /// The robot has asked to wait until then.
+    /// Earliest time of the next message, as requested by the bot.
     not_before: Option<Instant>,
 }
 
 impl std::fmt::Debug for Pace {
-    /// The keys contain tokens.
+    /// Omits the keys, which contain tokens.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Pace")
     }
 }
 
 impl Pace {
-    /// Counts a message if the receiver may get one now. False if it must wait.
+    /// Counts a message if the rate limit allows it. Returns false if it must wait.
     pub(super) fn admit(&self, hook: &Hook, now: Instant) -> bool {
         let mut all = self.recent(now);
         let sent = all.entry(receiver(hook)).or_default();
@@ -44,7 +45,7 @@ impl Pace {
         is_free
     }
 
-    /// Counts a message that does not wait: a test.
+    /// Counts a test message, which is exempt from the limit.
     pub(super) fn count(&self, hook: &Hook, now: Instant) {
         let mut all = self.recent(now);
         let times = &mut all.entry(receiver(hook)).or_default().times;
@@ -54,7 +55,7 @@ impl Pace {
         times.push_back(now);
     }
 
-    /// Makes all hooks of a robot wait. Other receivers have no shared limit.
+    /// Pauses all hooks of a bot. Other receivers have no shared limit.
     pub(super) fn pause(&self, hook: &Hook, now: Instant, pause: Duration) {
         if hook.form != Format::Plain {
             self.recent(now).entry(receiver(hook)).or_default().not_before = Some(now + pause);
@@ -72,7 +73,8 @@ impl Pace {
     }
 }
 
-/// What tells receivers apart. DingTalk and WeCom name a robot in a parameter, Feishu and Slack in the path.
+/// The rate limit key of a receiver. DingTalk and WeCom identify a bot by a query parameter, Feishu and Slack by the
+/// path.
 fn receiver(hook: &Hook) -> String {
     if hook.form == Format::Plain {
         return hook.id.clone();

@@ -17,11 +17,11 @@ use engine::clock;
 use engine::probe::Guard;
 use engine::settings::Proxy;
 
-/// Time limit for a request with its answer.
+/// Timeout for a request, including its response.
 const WITHIN: Duration = Duration::from_secs(20);
-/// Maximum size of an answer that is read, in bytes.
+/// Maximum number of response bytes that are read.
 const ANSWER_MAX: usize = 64 << 10;
-/// Length of the beginning of an answer that is shown, in characters.
+/// Maximum length of the response excerpt that is shown, in characters.
 const SHOWN_MAX: usize = 500;
 
 /// A random secret for signatures.
@@ -29,19 +29,19 @@ pub(super) fn new_secret(key: [u8; 32]) -> String {
     format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(key))
 }
 
-/// The answer of a receiver.
+/// The response of a receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReceiverAnswer {
-    /// Whether it has accepted the message.
+    /// Whether the receiver accepted the message.
     pub is_accepted: bool,
-    /// Status of its answer; `None`: there was none.
+    /// HTTP status of the response; `None` if there was no response.
     pub status: Option<u16>,
-    /// Beginning of its answer.
+    /// The beginning of the response body.
     pub answer: String,
-    /// Why the message counts as not accepted. Names the host of the receiver, never its whole address.
+    /// Why the message counts as not accepted. Contains the host of the receiver, never its full URL.
     pub error: String,
-    /// How long it asks to wait before the next attempt.
+    /// The retry delay that the receiver requested.
     #[serde(skip)]
     pub retry_after: Option<Duration>,
 }
@@ -49,7 +49,7 @@ pub struct ReceiverAnswer {
 /// How this server reaches receivers.
 #[derive(Clone, Debug)]
 pub struct Egress {
-    /// Addresses that receivers may have.
+    /// Restricts the addresses that receivers may have.
     pub guard: Guard,
     /// The proxy, if there is one.
     pub proxy: Option<Proxy>,
@@ -60,9 +60,9 @@ pub(super) struct Sender {
     form: Format,
     language: Language,
     secret: String,
-    /// Path and query of the address.
+    /// Path and query of the URL.
     target: String,
-    /// Beginning of the ids of messages.
+    /// Prefix of the message IDs.
     id: String,
     /// Random; changes with each message that is accepted. See [`Message::mark`].
     round: u64,
@@ -125,7 +125,7 @@ impl Sender {
             .map_err(|error| without_path(&error))?
             .into_parts();
         let read = body.whole().await;
-        // The status alone decides for the plain format, so its receivers may answer whatever they like.
+        // For the plain format only the status matters, so its receivers may return any body.
         let body = match (read, self.form) {
             (Ok(body), _) => body,
             (Err(_), Format::Plain) => Default::default(),
@@ -148,7 +148,7 @@ impl Sender {
     }
 }
 
-/// The header `Retry-After`, which has seconds or a date (RFC 9110, section 10.2.3).
+/// Parses the `Retry-After` header, which contains seconds or a date (RFC 9110, section 10.2.3).
 fn retry_after(headers: &HeaderMap, now_ms: i64) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if let Ok(seconds) = text.parse() {
@@ -161,7 +161,7 @@ fn retry_after(headers: &HeaderMap, now_ms: i64) -> Option<Duration> {
     Some(then.saturating_sub(Duration::from_millis(now_ms.try_into().ok()?)))
 }
 
-/// The signature of a message, as Standard Webhooks say.
+/// The signature of a message, according to Standard Webhooks.
 fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     let signed = [format!("{id}.{seconds}.").as_bytes(), body].concat();
     format!("v1,{}", hmac(&key(secret).unwrap_or_default(), &signed))
@@ -170,7 +170,7 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
 fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
     let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
-    // Each request names its whole path.
+    // Each request specifies its full path.
     url.prefix.clear();
     let proxy = egress
         .proxy
@@ -200,7 +200,7 @@ fn without_path(error: &HttpError) -> String {
 mod tests {
     use super::*;
 
-    /// `client::http` asks this rule for each address of a name, as its tests show. Nothing is contacted here.
+    /// `client::http` applies this guard to each address of a host name, as its tests show. Nothing is contacted here.
     #[test]
     fn messages_are_sent_under_the_rule_for_addresses() {
         let egress = Egress {

@@ -1,4 +1,4 @@
-//! Changes and troubles as sentences, for chats.
+//! Renders changes and alerts as localized sentences for chat messages.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use super::troubles::{Trouble, TroubleNotice};
 use domain::kinds::{Action, StoredKind, Subject};
 use domain::state::Record;
 
-/// Language of the messages for a chat.
+/// Language of chat messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Language {
     /// English.
@@ -19,10 +19,10 @@ pub enum Language {
     Chinese,
 }
 
-/// A text in English and in Chinese. `{0}`, `{1}` and `{2}` stand for values.
+/// A message template in English and in Chinese. `{0}`, `{1}` and `{2}` are placeholders.
 pub(super) type Wording = [&'static str; 2];
 
-/// Words that the audit log adds behind a name, and their Chinese.
+/// Notes that the audit log appends to a name, with their Chinese translations.
 const NOTES: [Wording; 11] = [
     ["variant ", "灰度版本 "],
     ["cluster ", "集群 "],
@@ -47,7 +47,7 @@ impl Language {
         *self == Language::English
     }
 
-    /// A wording in this language, with its values. Braces in the values stay as they are.
+    /// Renders a template in this language. Braces in the values are left unchanged.
     pub(super) fn say(self, [english, chinese]: Wording, values: &[&str]) -> String {
         let wording = if self == Language::Chinese {
             chinese
@@ -93,7 +93,7 @@ impl Language {
         }
     }
 
-    /// The sentence for a trouble.
+    /// The sentence for an alert.
     pub(super) fn trouble(self, notice: &TroubleNotice) -> String {
         let Trouble { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {
@@ -121,7 +121,7 @@ impl Language {
         self.say(wording, &[service.as_deref().unwrap_or(target), reason])
     }
 
-    /// The values for the wording of a row.
+    /// The placeholder values for the template of a row.
     fn values(self, subject: Subject<'_>, action: Action, target: &str) -> [String; 2] {
         let pair =
             |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
@@ -161,7 +161,7 @@ impl Language {
         }
     }
 
-    /// A text that begins with `namespace:group:type/name`, as people say it.
+    /// Renders a string that begins with `namespace:group:type/name` in human-readable form.
     fn resource(self, text: &str) -> Option<String> {
         let subject = Subject::of_resource(StoredKind::Config, text)?;
         let (_, behind) = text.split_once('/')?;
@@ -185,7 +185,7 @@ impl Language {
     }
 }
 
-/// What somebody has done. [`Language::values`] makes the values.
+/// The template for an action. [`Language::values`] provides the values.
 #[rustfmt::skip]
 fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
     use Action as A;

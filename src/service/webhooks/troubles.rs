@@ -1,8 +1,9 @@
-//! What the leader sees beside changes: services without instances, silent nodes, refused logins, failed backups.
+//! Alerts that the leader raises in addition to changes: services without instances, unreachable nodes, blocked logins,
+//! and failed backups.
 //!
-//! Troubles have no numbered rows. A message tells what differs from the last one: each trouble when it begins, and when it
-//! is over. What the receiver has accepted is stored with the position of the hook, as much as fits. So a new leader may
-//! repeat a trouble, but it leaves none out.
+//! Alerts have no numbered rows. A message reports the difference from the previous one: each alert when it is raised,
+//! and when it is resolved. The alerts that the receiver has accepted are stored with the position of the hook, as far
+//! as they fit. A new leader may therefore repeat an alert, but never omits one.
 
 use std::collections::BTreeSet;
 
@@ -12,32 +13,33 @@ use super::filter::{Filter, Kind};
 use domain::kinds::{StoredKind, Subject};
 use domain::model::{NamespaceId, ServiceKey};
 
-/// Maximum length of the troubles that are stored with a position, in bytes.
+/// Maximum size of the alerts that are stored with a position, in bytes.
 const STORED_BYTES_MAX: usize = 8_192;
-/// Number of known troubles beyond which services are forgotten that the list of lost ones has forgotten, too.
+/// Number of known alerts above which alerts are dropped for services that are no longer in the list of lost services.
 const KNOWN_MAX: usize = 2_000;
-/// Maximum number of notices that wait for a receiver. Beyond it, the newest about services and logins are left out.
+/// Maximum number of notices that are queued for a receiver. Above this limit, the newest ones about services and
+/// logins are dropped.
 const WAITING_MAX: usize = 5_000;
 
-/// Something that is wrong.
+/// A problem that is reported to webhooks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::service) struct Trouble {
     pub(super) kind: Kind,
-    /// What it concerns: `namespace:group:naming/service`, the address of a node or of a client.
+    /// The affected object: `namespace:group:naming/service`, or the address of a node or of a client.
     pub(super) target: String,
-    /// What a node says of it.
+    /// The details that a node reports.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
 }
 
 impl Trouble {
-    /// Another reason is the same trouble.
+    /// The identity of the alert, which does not include the reason.
     fn identity(&self) -> (Kind, &str) {
         (self.kind, &self.target)
     }
 
-    /// Lower ranks come first wherever there is no room for all: clients can cause any number of the others.
+    /// Priority when not all alerts fit: lower ranks come first, because clients can cause any number of the others.
     fn rank(&self) -> u8 {
         match self.kind {
             Kind::Node => 0,
@@ -58,28 +60,28 @@ impl Trouble {
     }
 }
 
-/// A trouble in a message.
+/// An alert in a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct TroubleNotice {
     #[serde(flatten)]
     pub(super) trouble: Trouble,
-    /// Whether it has ended.
+    /// Whether the alert is resolved.
     pub(super) is_over: bool,
 }
 
-/// What the leader has found in one look.
+/// The result of one check by the leader.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     pub(super) present: BTreeSet<Trouble>,
-    /// Nodes that were silent in this look. They are not back, even if it is too early to tell of them.
+    /// Nodes that were unreachable in this check. They have not recovered, even if it is too early to report them.
     pub(super) silent: BTreeSet<Trouble>,
 }
 
-/// The troubles of one hook.
+/// The alert state of one hook.
 #[derive(Debug, Default)]
 pub(super) struct Troubles {
-    /// What is wrong, as the receiver knows it once it has accepted all that waits.
+    /// The active alerts, as the receiver will know them once it has accepted all queued notices.
     known: BTreeSet<Trouble>,
     /// Notices for the next messages, by rank, and then oldest first.
     pub(super) waiting: Vec<TroubleNotice>,
@@ -93,8 +95,9 @@ impl Troubles {
         }
     }
 
-    /// Adds a notice for each trouble that has begun or ended. `has_instances` tells whether a service is back: the list of
-    /// lost services also forgets. Returns the number of notices that were left out.
+    /// Queues a notice for each alert that was raised or resolved. `has_instances` reports whether a service has
+    /// recovered, because the list of lost services also evicts entries. Returns the number of notices that were
+    /// dropped.
     pub(super) fn note(
         &mut self,
         filter: &Filter,
@@ -130,7 +133,7 @@ impl Troubles {
             self.known
                 .retain(|trouble| going_on.contains(&trouble.identity()));
         }
-        // Nobody needs to know when guessing has ended, or when instances are no longer kept.
+        // The end of a lockout, or of keeping instances for a proxy, needs no notice.
         let over = over
             .into_iter()
             .filter(|trouble| !matches!(trouble.kind, Kind::Login | Kind::Proxy));
@@ -145,7 +148,7 @@ impl Troubles {
         left_out as u64
     }
 
-    /// What to store with the position; `None` while the receiver has not accepted everything.
+    /// The alerts to store with the position; `None` until the receiver has accepted everything.
     pub(super) fn to_store(&self) -> Option<BTreeSet<Trouble>> {
         if !self.waiting.is_empty() {
             return None;
@@ -182,7 +185,8 @@ mod tests {
         }
     }
 
-    /// Targets of the notices for a hook of the namespace `prod`, with whether they are over. The receiver accepts them.
+    /// Targets of the notices for a hook of the namespace `prod`, and whether each is resolved. The receiver accepts
+    /// them.
     fn told(troubles: &mut Troubles, found: &Findings, have_instances: bool) -> Vec<(String, bool)> {
         let filter = Filter {
             namespace_id: "prod".to_owned(),
@@ -209,7 +213,7 @@ mod tests {
         assert_eq!(told(&mut troubles, &found, false), begun);
         assert_eq!(told(&mut troubles, &found, false), []);
 
-        // A new leader knows of no lost service, and has missed the node only once. Neither is back.
+        // A new leader knows of no lost service, and has missed the node only once. Neither counts as recovered.
         let mut troubles = Troubles::new(troubles.to_store().expect("nothing waits"));
         let first_look = Findings {
             present: BTreeSet::new(),

@@ -1,4 +1,4 @@
-//! Creates a new data folder from a backup. It belongs to the only node of a new cluster, whose log continues at the
+//! Creates a new data directory from a backup. It belongs to the only node of a new cluster, whose log continues at the
 //! position of the backup.
 
 use std::fs;
@@ -17,29 +17,29 @@ use crate::hard_state::BaseRecord;
 use crate::space::{Room, statvfs};
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
-/// Clients of the old cluster ignore lists of services with lower stamps than they know. Those were ahead of the wall
-/// clock by up to a minute for each time that a node had crashed.
+/// Margin for the timestamps of instance lists. Clients of the old cluster ignore lists with a lower timestamp than
+/// they have seen, and those timestamps were ahead of the wall clock by up to one minute per node crash.
 const STAMPS_AHEAD_MS: u64 = 5 * 60_000;
 
-/// The node to which the new folder will belong.
+/// The node that will own the new data directory.
 #[derive(Clone, Debug)]
 pub struct NewNode {
-    /// Id of the node.
+    /// ID of the node.
     pub id: NodeId,
     /// Incarnation; must be random.
     pub incarnation: Incarnation,
     /// Address at which other nodes reach it.
     pub address: String,
-    /// Id of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
+    /// ID of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
     pub cluster_id: ClusterId,
-    /// The present time, ms since the epoch.
+    /// The current Unix time in milliseconds.
     pub now_ms: u64,
 }
 
-/// Checks whether [`restore`] would accept the folder. Creates and changes nothing.
+/// Checks whether [`restore`] would accept the directory, without modifying anything.
 ///
 /// # Errors
-/// The folder is not empty, or the disk has too little space.
+/// The directory is not empty, or the disk has too little space.
 pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> {
     let paths = Paths {
         root: dir.as_ref().to_owned(),
@@ -59,14 +59,14 @@ pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> 
     Ok(())
 }
 
-/// Creates the folder. `change` is called for every row with the log position of the backup and the membership of the
-/// new cluster, and returns the row's new value.
+/// Creates the data directory. `change` is called for every row with the log position of the backup and the membership
+/// of the new cluster, and returns the row's new value.
 ///
-/// Until this has finished, the folder is marked as incomplete. No node starts with it, and another restore begins
-/// again.
+/// Until the restore has finished, the directory is marked as incomplete. A node cannot start from it, and another
+/// restore starts from scratch.
 ///
 /// # Errors
-/// The folder is not empty, the backup is incomplete, or the disk is full or fails.
+/// The directory is not empty, the backup is incomplete, or the disk is full or fails.
 pub fn restore(
     dir: impl AsRef<Path>,
     file: &BackupFile,
@@ -86,7 +86,7 @@ pub fn restore(
     if folder.stage()? != Stage::Empty {
         return Err(OpenError::HoldsData { folder: paths.root });
     }
-    // The written data need about as much space as the file.
+    // The restored data needs about as much space as the file.
     Room::new(statvfs(&paths.root), None)
         .check_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
@@ -150,7 +150,7 @@ fn only_member(node: &NewNode) -> Configuration {
     }
 }
 
-/// Removes the data of an unfinished restore, which are all in the backup.
+/// Removes the data of an unfinished restore. The backup contains all of it.
 fn remove_unfinished(paths: &Paths) -> io::Result<()> {
     for folder in [paths.wal(), paths.state(), paths.snapshots()] {
         missing_is_fine(fs::remove_dir_all(folder))?;

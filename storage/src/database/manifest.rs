@@ -1,8 +1,8 @@
 //! Reads fjall's manifests and verifies its table files, without fjall.
 //!
-//! Each keyspace has a file `v<number>` with the list of its tables, and a file `current` that names the newest list.
-//! fjall (3.1.13, with lsm-tree 3.1.10) writes checksums of both kinds of files, but does not verify them. From a damaged
-//! list it may omit tables or use them in the wrong order, and some damage aborts the process.
+//! Each keyspace has a manifest `v<number>` with the list of its tables, and a file `current` that references the
+//! newest list. fjall (3.1.13, with lsm-tree 3.1.10) writes checksums of both kinds of files, but does not verify them.
+//! With a corrupt list, it may omit tables or use them in the wrong order, and some corruption aborts the process.
 //!
 //! Numbers are little-endian, and checksums are xxh3-128. Lists and tables both end with a table of contents and a
 //! trailer.
@@ -32,26 +32,27 @@ const CURRENT_BYTES: usize = 8 + 16 + 1;
 const ENTRY_BYTES: usize = 8 + 1 + 16 + 8;
 const TRAILER_BYTES: usize = 6 + 16 + 8 + 8;
 
-/// Size of the end of a table that is read at a start. It includes the table of contents, which has some 200 bytes.
+/// Number of bytes read from the end of each table at startup. They include the table of contents, which has about 200
+/// bytes.
 const END_BYTES: u64 = 4 << 10;
 
-/// Size of the pieces in which a table is verified.
+/// Size of the chunks in which a table is verified.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// What is wrong with the content of a file, as a sentence that names the file.
+/// Description of the corruption in a file, as a sentence that names the file.
 pub(crate) type Damage = String;
 
-/// The newest list of a keyspace's tables.
+/// The current list of a keyspace's tables.
 pub(crate) struct Manifest {
     pub(crate) number: u64,
     pub(crate) tables: Vec<TableFile>,
 }
 
 impl Manifest {
-    /// Reads the list that `current` names.
+    /// Reads the manifest that `current` references.
     ///
     /// # Errors
-    /// The outer error is one of the operating system.
+    /// The outer error is an OS error.
     pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, Damage>, StorageError> {
         let path = keyspace.join("current");
         let Some(current) = dir::read(&path)? else {
@@ -76,7 +77,7 @@ impl Manifest {
             .ok_or_else(|| mismatch(&path)))
     }
 
-    /// Writes `current` again, for the newest list whose tables are all intact. Returns false if there is no such list.
+    /// Rewrites `current` to reference the newest manifest whose tables are all intact. Returns false if there is none.
     pub(crate) fn restore_current(keyspace: &Path) -> Result<bool, StorageError> {
         let names = dir::list(keyspace)?;
         let mut numbers: Vec<u64> = names.iter().filter_map(|path| list_number(path)).collect();
@@ -96,7 +97,7 @@ impl Manifest {
     }
 }
 
-/// The number in the name of a list of tables.
+/// Parses the number in the file name of a manifest.
 pub(super) fn list_number(path: &Path) -> Option<u64> {
     dir::number(path.file_name()?.to_str()?.strip_prefix('v')?)
 }
@@ -120,13 +121,13 @@ impl TableFile {
         })
     }
 
-    /// Compares the whole file with its checksum.
+    /// Verifies the checksum of the entire file.
     pub(crate) fn verify(&self) -> Result<Option<Damage>, StorageError> {
         self.check(|file| self.has_checksum(file, &mut |_| ControlFlow::Continue(())))
     }
 
-    /// Like [`TableFile::verify`], but reads from the disk and not from the page cache. After each piece, `pause` gets the
-    /// time that it took. If `pause` breaks, no damage is reported.
+    /// Like [`TableFile::verify`], but bypasses the page cache. After each chunk, `pause` is called with the time that
+    /// the chunk took. If `pause` breaks, no corruption is reported.
     pub(crate) fn verify_slowly(
         &self,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
@@ -177,7 +178,7 @@ fn mismatch(path: &Path) -> Damage {
     format!("{} does not match its checksum", path.display())
 }
 
-/// The tables in a list; `None` if it is malformed.
+/// Parses the tables in a manifest; `None` if it is malformed.
 fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
     let mut fields = Fields(list.get(section(contents(list, 0)?, b"tables")?)?);
     let mut tables = Vec::new();
@@ -194,7 +195,7 @@ fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
     fields.0.is_empty().then_some(tables)
 }
 
-/// The verified table of contents in the end of a file, which begins at `offset`.
+/// Verifies and returns the table of contents in `end`, the part of a file that starts at `offset`.
 fn contents(end: &[u8], offset: u64) -> Option<&[u8]> {
     let (before, trailer) = end.split_last_chunk::<TRAILER_BYTES>()?;
     let mut fields = Fields(trailer.strip_prefix(b"SFA!\x01\x00")?);

@@ -42,7 +42,7 @@ fn value(tree: &Tree, key: &str) -> Option<String> {
 fn without_a_worker_no_table_is_written_and_recovered_memtables_are_counted() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    // More requests for a flush than the worker's queue holds.
+    // More flush requests than fit into the worker's queue.
     for number in 0..1_500 {
         tree.keyspace.insert(number.to_string(), [7; 100]).unwrap();
     }

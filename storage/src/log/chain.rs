@@ -1,4 +1,4 @@
-//! Checks that the entries of the log are linked, and collects what a start needs to know of them.
+//! Verifies the checksum chain of the log, and collects the information that startup needs about its entries.
 
 use bytes::Bytes;
 use raft::{Configuration, Entry, EntryKind, Index, LogBase, Term};
@@ -7,7 +7,7 @@ use crate::codec;
 use crate::error::StorageError;
 use crate::membership::Memberships;
 
-/// Size of the log between two entries whose position is noted.
+/// Number of log bytes between two recorded size samples.
 const SIZE_STEP_BYTES: u64 = 512 << 10;
 
 /// Result of reading the chain.
@@ -20,12 +20,12 @@ pub(crate) struct Chain {
     pub(crate) memberships: Memberships,
     /// The entries above the requested index.
     pub(crate) above: Vec<Entry>,
-    /// Size of the log up to some of its entries, and up to the last one.
+    /// Cumulative size of the log at sampled entries, and at the last one.
     sizes: Vec<(Index, u64)>,
     bytes: u64,
     /// Reason why the chain ended before the last key.
     pub(crate) broken: Option<String>,
-    /// The failed read that ended the chain.
+    /// The read error that ended the chain.
     pub(crate) failure: Option<StorageError>,
 }
 

@@ -1,4 +1,4 @@
-//! The log in fjall: its memory, and its content through cuts and reopening.
+//! Tests of the log in fjall: its memory use, and its content across compactions and reopening.
 
 use std::collections::BTreeMap;
 
@@ -86,7 +86,7 @@ fn write_and_watch(wal: &Wal, batches: u64) -> (u64, usize) {
     seen
 }
 
-/// A log, and what must be in it.
+/// A log and a reference model of its expected content.
 struct Model {
     wal: Wal,
     entries: BTreeMap<u64, Entry>,
@@ -113,7 +113,7 @@ impl Model {
             .unwrap();
     }
 
-    /// Deletes the newest entries, as a follower does when a leader has others.
+    /// Deletes the newest entries, as a follower does when they conflict with the leader's.
     fn truncate(&mut self, dice: &mut StdRng) {
         let (first, last) = (
             *self.entries.keys().next().unwrap(),
@@ -157,8 +157,8 @@ fn open(folder: &Path) -> Wal {
     Wal::open(&folder.join("wal"), &Arc::new(lock), true).unwrap()
 }
 
-/// Entries are appended, deleted at the end, and cut off at the front. Each time the log is opened again, with what
-/// only its journals have, it holds exactly the entries that it must.
+/// Entries are appended, truncated at the end, and compacted at the front. Each time the log is reopened, including
+/// data that is only in its journals, it contains exactly the expected entries.
 #[test]
 fn a_log_never_lacks_an_entry_that_was_not_cut_off() {
     for seed in 0..4 {

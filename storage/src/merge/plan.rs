@@ -4,39 +4,39 @@ use std::time::{Duration, SystemTime};
 
 use crate::internals::Levels;
 
-/// Number of runs at which they are merged, because reading the history has to search each run.
+/// Number of runs that triggers a merge, because reading the history has to search each run.
 const RUNS_DUE: usize = 32;
 
-/// Number of runs from which on fjall's strategy merges them. It also sets the size of the first level: 64 MiB for each.
+/// Number of runs at which fjall's strategy starts merging. It also sets the size of the first level: 64 MiB per run.
 pub(super) const LEVELED_RUNS: u8 = 12;
 
-/// Size of the runs at which they are merged. Each merge also rewrites older rows, so frequent ones cost more CPU.
+/// Total size of the runs that triggers a merge. Each merge also rewrites older rows, so frequent merges cost more CPU.
 const RUN_BYTES_DUE: u64 = 256 << 20;
 
-/// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds. A scan
-/// holds a block of each run, and a block is as large as its largest row.
+/// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds.
+/// A scan keeps one block of each run in memory, and a block is as large as its largest row.
 const TIGHT_BYTES_MIN: u64 = 64 << 20;
 const TIGHT_BYTES_MAX: u64 = 192 << 20;
 
 /// Space is tight unless the volume has this much more than the next merge needs.
 pub(super) const AMPLE_BYTES: u64 = 4 * RUN_BYTES_DUE;
 
-/// Memory of a scan from which on it is tight. A node without load then merges its runs.
+/// Memory use of a scan above which memory counts as tight. An idle node then merges its runs.
 pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
 
-/// Maximum size of tables that are rewritten as a whole under load. Runs wait for a merge, so it must not take long.
+/// Maximum size of tables that are completely rewritten under load. New runs wait for a merge, so it must be short.
 const SMALL_BYTES_MAX: u64 = 1 << 30;
 
-/// Size of removed and replaced rows below which a merge is not worth it.
+/// Minimum size of deleted and overwritten rows that justifies a merge.
 pub(crate) const GARBAGE_BYTES_MIN: u64 = 4 << 20;
 
-/// A quiet node merges everything when a table has waited this long for each GiB of the tables.
+/// An idle node runs a full merge when a table has been unmerged for this long per GiB of the tables.
 const UNMERGED_MAX: Duration = Duration::from_secs(12 * 3_600);
 
-/// A way to merge.
+/// A merge strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// Merge all tables into the last level. Only this is sure to free the space of removed rows.
+    /// Merge all tables into the last level. Only this is guaranteed to free the space of deleted rows.
     All,
     /// Use the strategy of fjall, which merges the runs into the first level that has tables.
     Leveled,
@@ -51,8 +51,8 @@ impl Levels {
         self.unmerged_since.is_none()
     }
 
-    /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the removed and replaced rows,
-    /// and `None` under load: more of them would follow at once.
+    /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and overwritten
+    /// rows, or `None` under load, when more of them would follow immediately.
     pub(super) fn plan(&self, quiet_garbage: Option<u64>, is_tight: bool, now: SystemTime) -> Option<Plan> {
         let (all, waited) = (self.all_bytes(), now.duration_since(self.unmerged_since?));
         let patience = UNMERGED_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
@@ -73,7 +73,7 @@ impl Levels {
         largest_bytes >= SCAN_BYTES_MAX && self.usual_plan() == Plan::All
     }
 
-    /// The merge for runs that are due. The volume must keep the space for it.
+    /// The regular merge for runs that are due. The volume must reserve the space for it.
     pub(super) fn usual_plan(&self) -> Plan {
         match self.all_bytes() <= SMALL_BYTES_MAX {
             true => Plan::All,

@@ -1,4 +1,4 @@
-//! The log at a start: whether it is whole, and what becomes of it otherwise.
+//! Checks the log at startup, and repairs or replaces it if it is not intact.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,16 +22,16 @@ use crate::table::Tables;
 /// Size of the batches in which a log is copied.
 const COPY_BYTES: usize = 4 << 20;
 
-/// The log found in the folder, and the planned changes.
+/// The log found in the data directory, and the planned changes.
 pub(super) struct Log {
     pub(super) wal: Wal,
     pub(super) hard: HardRecord,
     /// The base of the log after the planned changes.
     pub(super) base: BaseRecord,
     pub(super) chain: Chain,
-    /// Whether all entries are discarded and the log is restarted after `base`.
+    /// Whether all entries are discarded and the log is reset to start after `base`.
     pub(super) restart: bool,
-    /// Why the usable entries must be copied into a new database, and the present one be moved aside.
+    /// The corruption that requires copying the usable entries into a new database and quarantining the current one.
     pub(super) damage: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl Log {
         Ok(self.wal.entry(index)?.map(|entry| base_of(&entry)))
     }
 
-    /// Plans to discard all entries and restart the log after `point`.
+    /// Plans to discard all entries and reset the log to start after `point`.
     pub(super) fn restart_at(&mut self, point: LogBase, membership: Option<(Index, Configuration)>) {
         self.base = BaseRecord {
             base: point,
@@ -67,14 +67,14 @@ impl Log {
 }
 
 impl Opening {
-    /// Opens the log and walks its chain. A log that cannot be opened is moved aside. The base of the new one is then
+    /// Opens the log and walks its chain. A log that cannot be opened is quarantined. The base of the new one is then
     /// determined from the state tables.
     pub(super) fn open_log(&mut self, survey: Survey) -> Result<Log, OpenError> {
         let survey = self.restore_manifests(survey, Database::Wal)?;
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
         }
-        // The walk reads these tables anyway, and fjall would fail on a damaged one at its next compaction.
+        // The walk reads these tables anyway, and fjall would fail on a corrupt one at its next compaction.
         let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
         self.scan_log()?;
         survey.prepare(&self.folder.paths, &mut self.findings)?;
@@ -100,7 +100,7 @@ impl Opening {
         })
     }
 
-    /// A failed read only ends the chain if known damage explains it.
+    /// Walks the chain. A read error is only treated as the end of the chain if known corruption explains it.
     fn walk(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
         let mut chain = wal.walk(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
@@ -110,7 +110,7 @@ impl Opening {
         Ok(chain)
     }
 
-    /// Opens the database with its worker, if there is room for the tables that the worker will make of the journals.
+    /// Opens the database, with a worker if there is space for the tables that the worker will flush from the journals.
     fn open_wal(&self, folder: &Path) -> Result<Wal, StorageError> {
         let mut bytes = 0;
         for (_, path) in journal::journals(folder)? {
@@ -132,7 +132,7 @@ impl Opening {
             self.suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
-            // A crash can damage the log or the mark, but not both. So one of them was damaged in another way.
+            // A crash can corrupt the log or the mark, but not both. So one of them was corrupted in another way.
             self.suspect("a slot of the mark file and the end of the log are both unreadable".to_owned())?;
         }
         self.refuse_lone()?;
@@ -188,8 +188,8 @@ impl Opening {
         })
     }
 
-    /// Lets a log with a damaged table begin at the applied point, if it is whole from there on. The state has all earlier
-    /// entries, so nothing is lost.
+    /// Makes a log with a corrupt table start at the applied position, if it is intact from there on. The state
+    /// includes all earlier entries, so nothing is lost.
     pub(super) fn skip_damage(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
         let applied = tables.applied();
         let Some(membership) = membership::in_force_at(&self.memberships, applied.id.index) else {
@@ -240,7 +240,7 @@ impl Opening {
             .snapshot_at(synced)?
             .filter(|_| self.mark.snapshot == synced.id)
         {
-            // There was a crash after the mark was updated for a snapshot and before the log was restarted.
+            // The node crashed after the mark was updated for a snapshot, but before the log was reset.
             let configuration = snapshot.meta().configuration.clone();
             self.memberships = vec![(synced.id.index, configuration.clone())];
             log.restart_at(synced, Some((synced.id.index, configuration)));
@@ -263,7 +263,7 @@ impl Opening {
         }
     }
 
-    /// Copies the usable entries and `records` into a new database. The present one is then moved aside as a whole.
+    /// Copies the usable entries and `records` into a new database, and then quarantines the entire current one.
     pub(super) fn rewrite_log(
         &mut self,
         mut log: Log,
@@ -301,7 +301,8 @@ impl Opening {
     }
 }
 
-/// Gives the copy of a log its place, once the original has left it. A copy beside its original is unfinished.
+/// Moves the copy of a log into place once the original has been moved away. While the original exists, the copy is
+/// unfinished.
 pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     let copy = paths.new_wal();
     if !dir::exists(&copy)? {

@@ -1,4 +1,4 @@
-//! The state tables at a start: whether they can be used, and how they meet the log.
+//! Checks at startup whether the state tables are usable, and reconciles them with the log.
 
 use raft::{Configuration, Index, LogBase};
 
@@ -12,12 +12,12 @@ use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 use crate::{StateLayout, dir, membership};
 
-/// The open tables, or the damage for which they cannot be used.
+/// The open tables, or a description of the corruption that makes them unusable.
 pub(super) type Found = Result<Tables, String>;
 
 impl Opening {
-    /// Opens the tables. Damage within a table only counts if they can be rebuilt, if a repair was asked for, or if
-    /// they cannot be opened. Otherwise the node serves what is readable.
+    /// Opens the tables. Corruption within a table only makes them unusable if they can be rebuilt, if a repair was
+    /// requested, or if they cannot be opened. Otherwise the node serves the readable rows.
     pub(super) fn open_state(&mut self, survey: Survey, log: &Log) -> Result<Found, OpenError> {
         let survey = self.restore_manifests(survey, Database::State)?;
         if !survey.damage.is_empty() {
@@ -48,7 +48,8 @@ impl Opening {
         }
     }
 
-    /// Takes the membership from the tables if the file `members` is lost. That of a readable log replaces it later.
+    /// Reads the membership from the tables if the file `members` is lost. If the log is readable, its membership
+    /// replaces this one later.
     pub(super) fn membership_from_state(
         &mut self,
         tables: &Tables,
@@ -62,13 +63,13 @@ impl Opening {
                 .memberships
                 .extend(found.map(|members| (tables.applied().id.index, members))),
             Err(error) if error.is_of_system() => return Err(error.into()),
-            // The start finds the damage again when it loads the state.
+            // Startup detects the corruption again when it loads the state.
             Err(_damaged) => {}
         }
         Ok(())
     }
 
-    /// Replaces unusable tables, and brings the tables to a point on the log.
+    /// Replaces unusable tables, and reconciles the applied position of the tables with the log.
     pub(super) fn settle_state(&mut self, log: &mut Log, found: Found) -> Result<Tables, OpenError> {
         let tables = match found {
             Ok(tables) => tables,
@@ -83,8 +84,8 @@ impl Opening {
         Ok(log.base.base == LogBase::default() || self.meeting_snapshot(log)?.is_some())
     }
 
-    /// Moves unusable tables aside and creates empty ones. If they cannot be rebuilt, the log is given up as well, and the
-    /// leader must send everything again.
+    /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
+    /// the leader must resend everything.
     fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
         if !self.can_rebuild(log)? {
             let text = format!(
@@ -134,7 +135,7 @@ impl Opening {
         self.replace_state(log, reason.to_owned())
     }
 
-    /// Checks that the applied point is in the log.
+    /// Checks that the applied position is in the log.
     fn meet_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
         let applied = tables.applied();
         let base = log.base.base;
@@ -168,7 +169,7 @@ impl Opening {
         }
     }
 
-    /// The tables end before the beginning of the log. A snapshot must fill the gap.
+    /// Handles tables whose applied position is before the start of the log. A snapshot must fill the gap.
     fn catch_up_state(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
         if let Some(file) = self.meeting_snapshot(log)? {
             let installed = tables.install(&file)?;

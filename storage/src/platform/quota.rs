@@ -1,5 +1,5 @@
-//! Disk quotas of the user and group that this process runs as. `statvfs` does not know them: a volume can have plenty of
-//! free space, and refuse every write.
+//! Disk quotas of the user and group that this process runs as. `statvfs` does not report them: a volume can have
+//! plenty of free space and still reject every write.
 
 use std::fs;
 use std::io;
@@ -12,13 +12,13 @@ use rustix::fs::{major, minor};
 
 use crate::space::Volume;
 
-/// Size of the blocks in which limits are given.
+/// Size of the blocks in which quota limits are expressed.
 const BLOCK_BYTES: u64 = 1_024;
 
 /// The quotas of this process on a volume.
 pub(crate) struct Quotas {
-    /// Block device of the volume. `None` for file systems without one, which have no such quotas, and where it is
-    /// hidden.
+    /// Block device of the volume. `None` if the device is hidden, or if the file system has none and therefore no such
+    /// quotas.
     device: Option<PathBuf>,
 }
 
@@ -37,7 +37,7 @@ impl Quotas {
             (QuotaType::GRPQUOTA, Gid::effective().as_raw()),
         ];
         let set = owners.into_iter().filter_map(|(kind, id)| {
-            // Most volumes have no quotas, which is an error here.
+            // On most volumes quotas are disabled, and this call returns an error.
             let quota = quotactl_get(kind, device, id.cast_signed()).ok()?;
             let limits = [quota.blocks_soft_limit(), quota.blocks_hard_limit()];
             Some((quota.occupied_space()?, limit_of(limits)?))
@@ -48,7 +48,8 @@ impl Quotas {
     }
 }
 
-/// The lower one of the limits in bytes; `None` without a limit. Above the soft limit, writes are refused after some days.
+/// The lower of the two limits, in bytes; `None` if there is no limit. Above the soft limit, writes fail after a grace
+/// period of some days.
 fn limit_of(limits_blocks: [Option<u64>; 2]) -> Option<u64> {
     let set = limits_blocks.into_iter().flatten().filter(|blocks| *blocks > 0);
     set.min().map(|blocks| blocks.saturating_mul(BLOCK_BYTES))
@@ -61,7 +62,7 @@ fn limited(volume: Volume, used_bytes: u64, limit_bytes: u64) -> Volume {
     }
 }
 
-/// The block device with a folder. The kernel names it by its numbers.
+/// The block device that contains a directory, looked up by its major and minor numbers.
 fn device(folder: &Path) -> io::Result<PathBuf> {
     let number = fs::metadata(folder)?.dev();
     let about = format!("/sys/dev/block/{}:{}/uevent", major(number), minor(number));

@@ -1,4 +1,4 @@
-//! The file system on Linux and macOS.
+//! File system operations on Linux and macOS.
 
 use std::fs::{DirBuilder, File, Metadata, OpenOptions};
 use std::io;
@@ -13,29 +13,29 @@ use rustix::io::Errno;
 use super::FileLimit;
 use crate::space::{SpaceProbe, Volume};
 
-/// Makes created, renamed and deleted names in `folder` durable.
+/// Syncs a directory, which makes file creations, renames and deletions in it durable.
 ///
 /// # Errors
-/// The folder cannot be opened, or the disk fails.
+/// The directory cannot be opened, or the disk fails.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// Creates folders that other users cannot read.
+/// A builder for directories that other users cannot read.
 pub fn private_folder() -> DirBuilder {
     let mut builder = DirBuilder::new();
     builder.mode(0o700);
     builder
 }
 
-/// Creates files that other users cannot read.
+/// Options for creating files that other users cannot read.
 pub fn private_file() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(0o600);
     options
 }
 
-/// The limit of open files that has caused an error, if that is its cause.
+/// The open file limit that caused this error, if any.
 pub fn exhausted_limit(error: &io::Error) -> Option<FileLimit> {
     match Errno::from_io_error(error)? {
         Errno::MFILE => Some(FileLimit::Process),
@@ -44,36 +44,36 @@ pub fn exhausted_limit(error: &io::Error) -> Option<FileLimit> {
     }
 }
 
-/// Whether this process cannot open another file at present.
+/// Returns whether this process currently cannot open another file.
 pub(crate) fn no_file_is_free() -> bool {
     File::open("/dev/null").is_err_and(|error| exhausted_limit(&error).is_some())
 }
 
-/// Checks that this process may read and write a file or folder.
+/// Checks that this process may read and write a file or directory.
 pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     match rustix::fs::accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS) {
-        // Some sandboxes do not offer this call.
+        // Some sandboxes do not support this system call.
         Ok(()) | Err(Errno::NOSYS) => File::open(path).map(drop),
         Err(errno) => Err(errno.into()),
     }
 }
 
-/// Whether both describe one file, and not two files that had the same name.
+/// Returns whether both describe the same file, and not two files that had the same name.
 pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())
 }
 
-/// Reserves disk space for the beginning of a file, without writing it.
+/// Preallocates the first `bytes` of a file without writing them.
 pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes)?)
 }
 
-/// The disk space that a file takes. Holes take none.
+/// The disk space allocated to a file, excluding holes.
 pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
     metadata.blocks() * 512
 }
 
-/// The first position from `position` on that is not in a hole; `None` if only a hole follows.
+/// The first offset at or after `position` that is not in a hole; `None` if only a hole follows.
 pub(crate) fn next_data(file: &File, position: u64) -> Option<u64> {
     match rustix::fs::seek(file, SeekFrom::Data(position)) {
         Ok(data) => Some(data),
@@ -83,7 +83,7 @@ pub(crate) fn next_data(file: &File, position: u64) -> Option<u64> {
     }
 }
 
-/// Removes a file from the page cache, so that the next read comes from the disk.
+/// Evicts a file from the page cache, so that the next read comes from the disk.
 #[cfg(target_os = "linux")]
 pub(crate) fn forget_cached(file: &File) -> io::Result<()> {
     Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
@@ -117,12 +117,12 @@ pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
     })
 }
 
-/// A volume on which no file can be made is full, however many bytes are free. Some file systems always report that no
-/// inode is free, so that answer is tried with a file without a name.
+/// A volume on which no file can be created is full, however many bytes are free. Some file systems always report zero
+/// free inodes, so this is verified by creating an unnamed temporary file.
 #[cfg(target_os = "linux")]
 fn lacks_inodes(folder: &Path, stat: &rustix::fs::StatVfs) -> bool {
     use rustix::fs::{Mode, OFlags};
-    /// More than the files that flushes and merges make between two checks.
+    /// Exceeds the number of files that flushes and merges create between two checks.
     const INODES_MIN: u64 = 64;
     let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
     match (stat.f_files, stat.f_favail) {

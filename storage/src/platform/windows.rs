@@ -1,4 +1,4 @@
-//! The file system on Windows.
+//! File system operations on Windows.
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -12,10 +12,10 @@ use windows_sys::Win32::Storage::FileSystem::GetDiskFreeSpaceExW;
 use super::FileLimit;
 use crate::space::{SpaceProbe, Volume};
 
-/// Reads and writes at an offset, with the names that Unix has. NOTE: Here they also move the cursor of the file, so a file
-/// must not be used in both ways.
+/// Positional reads and writes, with the same method names as on Unix. NOTE: On Windows they also move the file cursor,
+/// so they must not be mixed with sequential I/O on the same file.
 pub trait FileExt {
-    /// Reads some bytes, and returns their number.
+    /// Reads some bytes, and returns how many were read.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
 
     /// Fills the buffer.
@@ -53,17 +53,17 @@ impl FileExt for File {
     }
 }
 
-/// Does nothing: Windows documents no call that syncs the names in a folder.
+/// Does nothing: Windows has no documented call that syncs directory entries.
 pub fn sync_folder(_: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Creates folders, which inherit their permissions.
+/// A builder for directories, which inherit their permissions.
 pub fn private_folder() -> DirBuilder {
     DirBuilder::new()
 }
 
-/// Creates files, which inherit their permissions.
+/// Options for creating files, which inherit their permissions.
 pub fn private_file() -> OpenOptions {
     OpenOptions::new()
 }
@@ -77,7 +77,7 @@ pub(crate) fn no_file_is_free() -> bool {
     false
 }
 
-/// A folder cannot be opened like a file, so it is only listed.
+/// A directory cannot be opened like a file, so it is only listed.
 pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     if fs::metadata(path)?.is_dir() {
         return fs::read_dir(path).map(drop);
@@ -85,7 +85,8 @@ pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     File::options().read(true).write(true).open(path).map(drop)
 }
 
-/// The standard library does not give the id of a file. Windows moves no folder with an open file, so this matters less.
+/// The standard library does not expose file IDs. This matters less on Windows, which cannot move a directory that
+/// contains an open file.
 pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     one.creation_time() == other.creation_time()
 }
@@ -94,7 +95,7 @@ pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
-/// Files have no holes unless a program asks for them.
+/// Files are not sparse unless a program requests it.
 pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
     metadata.len()
 }
@@ -112,7 +113,8 @@ pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
     let name: Vec<u16> = folder.join("").as_os_str().encode_wide().chain([0]).collect();
     Arc::new(move || {
         let (mut free_bytes, mut total_bytes) = (0, 0);
-        // SAFETY: The name ends with a zero, the two numbers outlive the call, and the last pointer may be null.
+        // SAFETY: The name is null-terminated, the two output variables outlive the call, and the last pointer may be
+        // null.
         #[expect(unsafe_code, reason = "the standard library does not offer this call")]
         let result = unsafe {
             GetDiskFreeSpaceExW(

@@ -1,4 +1,4 @@
-//! `rnacos recover inspect`: what a data folder contains, and what is wrong with it.
+//! `rnacos recover inspect`: reports the contents and problems of a data directory.
 
 use std::fmt;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::mark::{Mark, Slots};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
 
-/// Result of [`inspect`]. Its text says what would be lost.
+/// Result of [`inspect`]. Its `Display` output describes what would be lost.
 #[derive(Clone, Debug)]
 pub struct Inspection {
     /// Contents of the FORMAT file, if it is readable.
@@ -25,28 +25,28 @@ pub struct Inspection {
     pub log: FolderScan,
     /// Journals of the state tables.
     pub state: FolderScan,
-    /// A sentence for each damaged or missing table, manifest and snapshot.
+    /// One sentence for each corrupt or missing table, manifest and snapshot.
     pub damage: Vec<String>,
-    /// Whether a table of the state is missing, or is damaged so that none of its rows can be read.
+    /// Whether a state table is missing, or so corrupt that none of its rows can be read.
     pub is_state_unreadable: bool,
     /// Number of tables and snapshots that were read.
     pub verified: usize,
     /// The names in `aside/`, oldest first.
     pub aside: Vec<String>,
-    /// How far the logs among them reach.
+    /// The quarantined logs and where each of them ends.
     pub quarantined_logs: Vec<super::QuarantinedLog>,
     /// Highest index in the readable journals of the log. Table files are not considered.
     pub journal_last: Option<Index>,
-    /// The members according to the copy beside the log.
+    /// The members according to the copy next to the log.
     pub members: Vec<Member>,
     /// Whether this node is the only voter.
     pub lone: bool,
 }
 
-/// Inspects a folder, and compares every file that has a checksum with it. Changes nothing except its lock.
+/// Inspects a data directory, and verifies every file that has a checksum. Changes nothing except the lock file.
 ///
 /// # Errors
-/// The folder is empty, in use, unreadable, or belongs to a newer version.
+/// The directory is empty, in use, unreadable, or belongs to a newer version.
 pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     let folder = Folder::open_read_only(dir)?;
     let paths = &folder.paths;
@@ -84,7 +84,7 @@ fn newest(memberships: &Memberships) -> Option<&Configuration> {
     memberships.last().map(|(_, configuration)| configuration)
 }
 
-/// The damage in both databases and the snapshots, and the number of tables and snapshots.
+/// Returns the corruption found in both databases and the snapshots, and the number of tables and snapshots.
 fn verify(paths: &Paths, surveys: [&Survey; 2]) -> Result<(Vec<String>, usize), StorageError> {
     let (mut damage, mut verified) = (Vec::new(), 0);
     for survey in surveys {

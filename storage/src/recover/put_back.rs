@@ -1,4 +1,4 @@
-//! `rnacos recover put-back`: returns a log and a state from `aside/` to their places.
+//! `rnacos recover put-back`: restores a quarantined log and state from `aside/`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -15,27 +15,29 @@ use crate::mark::{Mark, MarkFile, Slots};
 use crate::open::{self, Mode};
 use crate::{StateLayout, membership};
 
-/// The folders that can be put back, by their names in the data folder.
+/// The directories that can be restored, by their names in the data directory.
 const KINDS: [&str; 2] = ["wal", "state"];
 
 /// Result of [`put_back`].
 #[derive(Clone, Debug)]
 pub struct PutBack {
-    /// Previous and new path of each folder that was moved.
+    /// Previous and new path of each directory that was moved.
     pub moves: Vec<(PathBuf, PathBuf)>,
-    /// What the folder contains now.
+    /// State of the data directory after the operation.
     pub recovery: Recovery,
-    /// Whether a leader must see this node catch up before it counts again.
+    /// Whether a leader must confirm that this node has caught up before it counts towards a quorum again.
     pub is_suspect: bool,
-    /// Whether the log is from before this node was made anew, so that it has no vote in it.
+    /// Whether the log predates this node's re-initialization, so that the node is not a voter in it.
     pub is_stranger: bool,
 }
 
-/// Puts back the newest log and the newest state among these names in `aside/`, or among all of them. What is in
-/// their places goes to `aside/`. A member of a cluster is suspect afterwards, because it may have acknowledged more.
+/// Restores the newest log and the newest state among the `wanted` names in `aside/`, or among all names if `wanted` is
+/// empty. The current log and state are quarantined in exchange. A cluster member is suspect afterwards, because it may
+/// have acknowledged later entries.
 ///
 /// # Errors
-/// The folder is in use or has no readable mark, or `aside/` has no such log or state, or a damaged one. Nothing is changed then.
+/// The directory is in use or has no readable mark, or the log or state in `aside/` is missing or corrupt. Nothing is
+/// changed in that case.
 pub fn put_back(dir: impl AsRef<Path>, wanted: &[String], layout: StateLayout) -> Result<PutBack, OpenError> {
     let folder = Folder::open(dir)?;
     let paths = folder.paths.clone();
@@ -56,7 +58,7 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String], layout: StateLayout) -
         is_old_copy: false,
         ..mark
     })?;
-    // A snapshot belongs to the present log.
+    // Snapshots belong to the current log.
     let mut present = dir::list(&paths.snapshots())?;
     present.extend(chosen.iter().map(|(_, place)| place.clone()));
     let mut moves = Vec::new();
@@ -88,7 +90,8 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String], layout: StateLayout) -
     })
 }
 
-/// Most of what lies aside is really damaged. A database that can at least be opened is taken if the operator has named it.
+/// Most quarantined data is in fact corrupt. A database that can at least be opened is accepted if the operator named
+/// it explicitly.
 fn refuse_damaged(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
     let survey = Survey::with_ends(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {
@@ -105,7 +108,7 @@ fn refuse_damaged(source: &Path, database: Database, is_named: bool) -> Result<(
     }
 }
 
-/// The folders in `aside/`, each with its place.
+/// Selects the directories in `aside/` to restore, each with its destination.
 fn choose(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, OpenError> {
     let lacks = |what: String| OpenError::NotAside {
         folder: paths.aside(),

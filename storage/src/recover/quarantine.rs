@@ -1,7 +1,8 @@
-//! The logs in `aside/`: how far they reach, and how a log of another member is appended to that of this node.
+//! Quarantined logs in `aside/`: finds their last entries, and appends the log of another member to that of this node.
 //!
-//! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these logs
-//! may be the only copies of acknowledged writes. Together with the state of an intact member they are all the data.
+//! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these
+//! logs may be the only copies of acknowledged writes. Together with the state of an intact member, they contain all
+//! the data.
 
 use std::path::Path;
 
@@ -15,15 +16,16 @@ use crate::folder::Folder;
 use crate::journal::{self, Database};
 use crate::log::{Wal, WalChange, base_of};
 
-/// File in a quarantined log with the index and the term of its last intact entry. Opening the database would change it.
+/// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
+/// which would modify it.
 pub(super) const LAST_ENTRY: &str = "LAST";
 
 /// A log in `aside/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuarantinedLog {
-    /// Its path.
+    /// Path of the log.
     pub path: String,
-    /// Its last entry. The term is 0 if only the journals tell the index.
+    /// Last entry of the log. The term is 0 if the index is only known from the journals.
     pub last: EntryId,
 }
 
@@ -37,17 +39,17 @@ impl std::fmt::Display for QuarantinedLog {
     }
 }
 
-/// Records the last intact entry of a log that was moved aside.
+/// Records the last intact entry of a quarantined log.
 pub(crate) fn note_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
     match dir::write_whole_file(&log.join(LAST_ENTRY), text.as_bytes()) {
-        // The journals tell nearly as much.
+        // The journals provide nearly the same information.
         Err(error) if error.is_full() => Ok(()),
         written => written,
     }
 }
 
-/// The logs in `aside/` of a data directory that have entries, oldest first. Changes nothing.
+/// Lists the non-empty logs in `aside/` of a data directory, oldest first. Changes nothing.
 ///
 /// # Errors
 /// A file cannot be read.
@@ -86,11 +88,12 @@ fn parse_note(note: &[u8]) -> Option<EntryId> {
     })
 }
 
-/// Continues the log of this node with the newer entries of `source`, the log of another member of its cluster. The
-/// checksums of the entries prove that both logs have the same history. Returns the last entry afterwards.
+/// Appends the newer entries of `source`, the log of another member of the same cluster, to the log of this node. The
+/// entry checksums prove that both logs have the same history. Returns the new last entry.
 ///
 /// # Errors
-/// The directory cannot be opened, or the other log is damaged, has another history, or begins after the end of this one.
+/// The directory cannot be opened, or the other log is corrupt, has a different history, or starts after the end of
+/// this one.
 pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> Result<EntryId, OpenError> {
     let unusable = |reason: String| OpenError::UnusableLog {
         path: source.to_owned(),

@@ -1,17 +1,17 @@
-//! Saves the readable rows of damaged state tables into a snapshot, from which a start builds new tables.
+//! Saves the readable rows of corrupt state tables into a snapshot, from which the next startup builds new tables.
 //!
-//! A damaged block hides a range of keys in all runs: it may have replaced or removed any row there. So the whole range is
-//! given up, and no outdated row comes back.
+//! A corrupt block hides a range of keys in all runs: it may have overwritten or deleted any row in that range. So the
+//! entire range is discarded, and no stale row reappears.
 
 use crate::error::{OpenError, StorageError};
 use crate::finding::Finding;
 use crate::table::{KEY_BYTES_MAX, Table, TablesView};
 use crate::{Opened, membership};
 
-/// Sorts after the keys of all rows, which are texts and numbers.
+/// Sorts after all row keys, which consist of strings and numbers.
 const END: &[u8] = &[u8::MAX; 64];
 
-/// Returns a finding for each range that was given up.
+/// Creates the snapshot. Returns a finding for each discarded range.
 pub(super) fn make_snapshot(
     opened: &Opened,
     may_lose: &[(Table, &'static str)],
@@ -47,7 +47,7 @@ pub(super) fn make_snapshot(
     Ok(findings)
 }
 
-/// Copies the rows of a table from a key on. Returns the key from which they are unreadable, if they are.
+/// Copies the rows of a table, starting at a key. Returns the key at which they become unreadable, if any.
 fn copy(
     view: &TablesView,
     table: Table,
@@ -67,13 +67,13 @@ fn copy(
     Ok(None)
 }
 
-/// The lowest key above `bad` at which a scan can begin; `None` if the damage reaches the end of the table.
+/// The lowest key above `bad` at which a scan can start; `None` if the corruption extends to the end of the table.
 fn first_readable(
     view: &TablesView,
     table: Table,
     mut bad: Vec<u8>,
 ) -> Result<Option<Vec<u8>>, StorageError> {
-    // The lowest byte from `first` on that makes `prefix` a readable key.
+    // The lowest byte, starting at `first`, that extends `prefix` to a readable key.
     let lowest = |prefix: &[u8], first: u16| {
         for byte in (first..=255).map(|byte| byte as u8) {
             match view
@@ -87,7 +87,7 @@ fn first_readable(
         }
         Ok(None)
     };
-    // Leave the damage in ever larger steps, and then approach its end byte by byte.
+    // Skip past the corruption in increasing steps, and then narrow down its end byte by byte.
     let mut first = 0;
     let mut found = loop {
         if let Some(byte) = lowest(&bad, first)? {

@@ -9,7 +9,7 @@ use crate::codec::{Fields, PAYLOAD_BYTES_MAX};
 use crate::hard_state::{put_base, take_base};
 use crate::table::{WHOLE_KEY_BYTES_MAX, is_user_key};
 
-/// Size at which a block is complete. A larger row makes a larger block.
+/// Target size of a block. A larger row results in a larger block.
 pub const BLOCK_BYTES: usize = 256 << 10;
 
 /// Maximum accepted size of a block.
@@ -25,7 +25,7 @@ const VERSION: u32 = 1;
 /// Reason why a stream is not a valid snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum StreamError {
-    /// The data are damaged.
+    /// The data is corrupt.
     #[error("the snapshot is corrupt: {0}")]
     Damaged(&'static str),
     /// Reading failed.
@@ -54,7 +54,7 @@ impl<R: Read> SnapshotStream<R> {
     /// Reads the header from a source with `size_bytes` bytes.
     ///
     /// # Errors
-    /// The header is damaged.
+    /// The header is corrupt.
     pub fn new(reader: R, size_bytes: u64) -> Result<SnapshotStream<R>, StreamError> {
         let mut this = SnapshotStream {
             reader,
@@ -178,7 +178,7 @@ impl<R: Read> Iterator for SnapshotStream<R> {
         match self.next_row() {
             Ok(row) => row.map(Ok),
             Err(error) => {
-                // After an error, no further data can be used.
+                // After an error, the remaining data is unusable.
                 self.block = Bytes::new();
                 self.finished = true;
                 Some(Err(error))

@@ -1,5 +1,5 @@
-//! Deletes tables of the log that contain only removed entries. This runs on another thread, because it waits for a
-//! running compaction, and the log writer must not.
+//! Deletes tables of the log that contain only removed entries. This runs on a separate thread, because it waits for a
+//! running compaction, and the log writer must not block.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -12,8 +12,8 @@ use raft::Index;
 use crate::error::StorageError;
 use crate::log::Wal;
 
-/// Interval at which the thread looks again. Entries can reach a table after their removal, and a full volume can delay
-/// a deletion.
+/// Interval at which the thread checks again. Entries can be flushed to a table after their removal, and a full volume
+/// can delay a deletion.
 const AGAIN_AFTER: Duration = Duration::from_secs(5);
 
 pub(super) struct Cleaner {
@@ -49,12 +49,12 @@ impl Cleaner {
     pub(super) fn clean_before(&self, first: Index) {
         self.first.store(first.0, Relaxed);
         if let Some(wake) = &self.wake {
-            // This fails if the thread is woken already, or has ended with a failure.
+            // This fails if a wakeup is already pending, or if the thread has exited with an error.
             let _needless = wake.try_send(());
         }
     }
 
-    /// The error that has ended the thread early, if any.
+    /// The error that terminated the thread early, if any.
     pub(super) fn failure(&mut self) -> Option<StorageError> {
         let thread = self.thread.take_if(|thread| thread.is_finished())?;
         let panicked = |_| Some(StorageError::Panicked("the log cleaner panicked".into()));

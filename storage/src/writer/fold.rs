@@ -15,7 +15,7 @@ pub(super) struct Fold {
     pub(super) entries: VecDeque<Entry>,
     /// Durable entries from this index on are removed, or overwritten by `entries`.
     pub(super) removed_from: Option<Index>,
-    /// If set, the log starts anew after this snapshot.
+    /// If set, the log is reset to start after this snapshot.
     pub(super) reset_to: Option<LogBase>,
     pub(super) base: LogBase,
     pub(super) base_membership: Option<(Index, raft::Configuration)>,
@@ -23,9 +23,9 @@ pub(super) struct Fold {
     pub(super) hard: HardState,
     /// Memberships after the change; `None` if they stay the same.
     pub(super) memberships: Option<Memberships>,
-    /// Whether a suspicion begins (`true`) or ends (`false`); `None` if neither.
+    /// Whether a suspicion is raised (`true`) or cleared (`false`); `None` if neither.
     pub(super) is_suspect: Option<bool>,
-    /// True if more than term and vote is to be written.
+    /// Whether the change includes more than the term and vote.
     pub(super) changes_log: bool,
 }
 
@@ -167,8 +167,8 @@ impl Fold {
             "compaction beyond the end of the log"
         );
         if state.tables.durable().id.index < base.id.index {
-            // If the log were cut before the rows are durable, a power cut could lose rows that can no longer be
-            // restored from the log. The applier syncs them before it lets the log be cut, so this is normally not
+            // If the log were compacted before the rows are durable, a power cut could lose rows that can no longer be
+            // restored from the log. The applier syncs them before it allows a compaction, so this is normally not
             // needed.
             state.tables.sync()?;
         }

@@ -1,8 +1,8 @@
-//! The log writer on a volume that is full or nearly so.
+//! How the log writer handles a full or nearly full volume.
 //!
-//! The core accepts no entries once it has heard that space is low. But another program can fill the volume between two
-//! checks, and then a write fails. That stops writes and nothing else: the log is opened again, and the writer waits
-//! until the same batch fits. Meanwhile the node answers reads.
+//! The core accepts no entries once it has been notified that space is low. But another program can fill the volume
+//! between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer waits until
+//! the same batch fits. Meanwhile the node serves reads.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::{Relaxed, Release};
@@ -16,14 +16,14 @@ use crate::log::WalChange;
 use crate::membership::{self, Memberships};
 use crate::space::SpaceWatch;
 
-/// Interval at which a write that waits for room checks the volume.
+/// Interval at which a write that is waiting for free space checks the volume.
 const ROOM_POLL: Duration = Duration::from_millis(200);
 
-/// Upper estimate of what a batch adds to the journal for each row, besides an entry itself.
+/// Upper estimate of the journal overhead per row, excluding the entry itself.
 const ROW_BYTES: u64 = 64;
 
 impl Writer<'_> {
-    /// Commits a batch whose entries have `bytes`.
+    /// Commits a batch with `bytes` of entries. Waits for free space if the volume is full.
     pub(super) fn commit_with_room(&mut self, change: &WalChange, bytes: u64) -> Result<(), StorageError> {
         let bytes = bytes + ROW_BYTES * (change.entries.len() + change.removed.len() + 2) as u64;
         if self.state.space.level() != Space::Ample {
@@ -47,7 +47,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Opens the log again if a flush has filled the volume, and gives it its worker back when there is room.
+    /// Reopens the log if a flush has filled the volume, and restores its worker when there is free space.
     pub(super) fn keep_log_open(&mut self) -> Result<(), StorageError> {
         if let Err(error) = self.state.wal.check() {
             return self.reopen_after(error, 0);
@@ -63,7 +63,7 @@ impl Writer<'_> {
         !is_critical && self.state.room.check_run(self.state.wal.pending_bytes()).is_ok()
     }
 
-    /// Opens the log again without a worker, if a full volume explains the error. Returns the error otherwise.
+    /// Reopens the log without a worker if a full volume explains the error. Otherwise returns the error.
     fn reopen_after(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
         if !error.may_be_full()
             || !self
@@ -95,14 +95,14 @@ impl Writer<'_> {
         }
     }
 
-    /// Measures the free disk space, and reports its level if that has changed. Returns true after a report.
+    /// Measures the free disk space, and reports its level if that has changed. Returns whether it sent a report.
     pub(super) fn say_space(&mut self) -> bool {
         (self.measured_at, self.must_measure) = (Instant::now(), false);
         let store = self.state.tables.store();
         // Rows are written twice: first as a run, then again when runs are merged.
         let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
         if store.is_held() {
-            // Whatever keeps the rows in memory, no further ones may be accepted.
+            // While rows cannot be flushed, for whatever reason, no additional ones may be accepted.
             pending_bytes = pending_bytes.max(self.state.room.free_bytes());
         }
         let changed = self.state.space.measure(pending_bytes);
@@ -125,7 +125,7 @@ impl Writer<'_> {
     }
 }
 
-/// Logs which requests are refused for lack of disk space, and what to do.
+/// Logs which requests are rejected for lack of disk space, and what to do.
 fn log_space(folder: &Path, space: &SpaceWatch) {
     let (folder, free_bytes, needed_bytes) = (folder.display(), space.free_bytes(), space.wanted_bytes());
     match space.level() {

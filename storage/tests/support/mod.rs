@@ -1,4 +1,4 @@
-//! A small driver: forms folders, appends, and speaks to the log writer as the runtime does.
+//! A small test driver: initializes data directories, appends entries, and uses the log writer as the runtime does.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(crate) const CLUSTER: ClusterId = ClusterId(0xc1);
 pub(crate) const NODE: NodeId = NodeId(1);
 pub(crate) const INCARNATION: Incarnation = Incarnation(77);
 
-/// Nothing a test waits for takes longer; only a broken one meets it.
+/// Timeout for all waits. Only a failing test reaches it.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A membership of these voters.
@@ -43,7 +43,7 @@ pub(crate) fn members(ids: &[u64]) -> Configuration {
     }
 }
 
-/// Forms a folder whose first entry is the membership of `ids`; this node is 1.
+/// Initializes a data directory for node 1, whose first entry is the membership of `ids`.
 pub(crate) fn form(dir: &Path, ids: &[u64]) {
     form_with(dir, ids, Faults::default()).expect("a folder can be formed");
 }
@@ -64,7 +64,7 @@ pub(crate) fn open_with(dir: &Path, faults: Faults) -> Result<Opened, OpenError>
     Folder::open_with(dir, faults)?.start(options())
 }
 
-/// Plenty of room, whatever the disk of the machine says.
+/// Options that report plenty of free space, regardless of the machine's disk.
 pub(crate) fn options() -> Options {
     let volume = storage::Volume {
         free_bytes: 1 << 40,
@@ -76,7 +76,7 @@ pub(crate) fn options() -> Options {
     }
 }
 
-/// A running node's storage, with the end of its log in hand.
+/// The storage of a running node, and the end of its log.
 pub(crate) struct Node {
     pub(crate) handle: Option<WriterHandle>,
     pub(crate) completions: Receiver<Completion>,
@@ -124,7 +124,7 @@ impl Node {
         }
     }
 
-    /// True while writes are taken.
+    /// Returns whether there is enough free space for writes to be accepted.
     pub(crate) fn is_ample(&self) -> bool {
         self.is_ample.load(Ordering::SeqCst)
     }
@@ -158,7 +158,7 @@ impl Node {
         entry
     }
 
-    /// Submits without waiting; gives the token.
+    /// Submits a write without waiting, and returns its token.
     pub(crate) fn submit(&mut self, persist: Persist) -> Token {
         self.token += 1;
         let token = Token(self.token);
@@ -183,7 +183,7 @@ impl Node {
         }
     }
 
-    /// Waits for a completion that `wanted` takes.
+    /// Waits for a completion for which `wanted` returns `Some`.
     pub(crate) fn completed<T>(&self, wanted: impl Fn(Completion) -> Option<T>) -> T {
         loop {
             let completion = self.completions.recv_timeout(PATIENCE).expect("an answer");
@@ -214,7 +214,7 @@ impl Node {
         })
     }
 
-    /// Cuts the log after `index` and goes on from there.
+    /// Prepares a truncation: the next entry will have the index `from`.
     pub(crate) fn truncation(&mut self, from: u64) -> Index {
         self.last = self.point(from - 1);
         Index(from)
@@ -253,7 +253,7 @@ impl Node {
         batch.commit(point).expect("applied");
     }
 
-    /// The same, through fjall's journal, as versions did that gathered no rows.
+    /// Like `apply_to`, but writes through fjall's journal, like the versions without a write buffer.
     pub(crate) fn apply_journaled_to(&self, index: u64) {
         let (batch, point) = self.applying(index);
         batch.commit_journaled(point).expect("applied");
@@ -281,7 +281,7 @@ impl Node {
         (batch, point)
     }
 
-    /// Ends the writer and gives up all handles, so that the folder can be opened again.
+    /// Stops the writer and drops all handles, so that the data directory can be reopened.
     pub(crate) fn close(mut self) {
         if let Some(handle) = self.handle.take() {
             handle.close();
@@ -299,7 +299,7 @@ impl Node {
     }
 }
 
-/// Everything below `from`, copied as a crash of the process would leave it.
+/// Recursively copies `from` in the state that a process crash would leave.
 pub(crate) fn copy_folder(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a folder");
     for entry in std::fs::read_dir(from).expect("readable").flatten() {
@@ -307,7 +307,7 @@ pub(crate) fn copy_folder(from: &Path, to: &Path) {
         match entry.file_type().expect("a type") {
             kind if kind.is_dir() => copy_folder(&entry.path(), &target),
             _ => {
-                // A file may vanish between the listing and the copy: fjall's worker cleans up.
+                // A file may vanish between the listing and the copy, because fjall's worker deletes obsolete files.
                 if let Ok(bytes) = read_sparse(&entry.path()) {
                     write_sparse(&target, &bytes.0, bytes.1);
                 }
@@ -330,7 +330,7 @@ pub(crate) fn read_sparse(path: &Path) -> std::io::Result<(Vec<u8>, u64)> {
     Ok((bytes, length))
 }
 
-/// The content without the zeros at its end.
+/// The content without its trailing zeros.
 pub(crate) fn content(path: &Path) -> Vec<u8> {
     let (mut bytes, _) = read_sparse(path).expect("readable");
     let end = bytes
@@ -341,7 +341,8 @@ pub(crate) fn content(path: &Path) -> Vec<u8> {
     bytes
 }
 
-/// A folder in memory where there is one: these tests sync often and mean the order, not the disk.
+/// A temporary directory, in memory if possible. These tests sync often, and verify the order of writes rather than the
+/// disk.
 pub(crate) fn temp_dir() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
@@ -357,7 +358,7 @@ pub(crate) fn write_sparse(path: &Path, bytes: &[u8], length: u64) {
         .expect("sized");
 }
 
-/// The newest journal of a database folder.
+/// The newest journal in a database directory.
 pub(crate) fn newest_journal(database: &Path) -> std::path::PathBuf {
     let mut journals: Vec<(u64, std::path::PathBuf)> = std::fs::read_dir(database)
         .expect("readable")
@@ -370,7 +371,7 @@ pub(crate) fn newest_journal(database: &Path) -> std::path::PathBuf {
     journals.pop().expect("a journal").1
 }
 
-/// Bytes that a folder takes on its volume. Files may come and go meanwhile.
+/// Bytes allocated to a directory on its volume. Tolerates files being created and deleted concurrently.
 pub(crate) fn allocated(folder: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt;
     let mut bytes = 0;
@@ -393,7 +394,7 @@ pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
     }
 }
 
-/// Bytes that cannot be compressed.
+/// Generates incompressible bytes.
 pub(crate) fn noise(seed: u64, length: usize) -> Bytes {
     use rand::{Rng, SeedableRng};
     let mut bytes = vec![0; length];

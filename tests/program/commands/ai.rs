@@ -1,4 +1,4 @@
-//! Prompts, skills and MCP servers on the command line, and in the copies that it makes.
+//! CLI commands for prompts, skills and MCP servers, including the commands that copy them.
 
 use std::fs;
 use std::path::Path;
@@ -32,7 +32,7 @@ fn ask(node: &Node, verb: &str, target: &str) -> Value {
     body["data"].take()
 }
 
-/// A prompt with a label and a version that is offline, and a public skill with two versions, in the namespace `test`.
+/// Creates a prompt with a label and an offline version, and a public skill with two versions, in the namespace `test`.
 fn fill(folder: &Path, node: &Node) {
     run(folder, &["namespace", "add", "test"]);
     for text in ["one", "two", "three"] {
@@ -55,7 +55,7 @@ fn fill(folder: &Path, node: &Node) {
     }
 }
 
-/// All that a copy must keep of what [`fill`] makes.
+/// Returns the state created by [`fill`] that a copy must preserve.
 fn kept(node: &Node) -> Value {
     let prompt = ask(
         node,
@@ -212,7 +212,7 @@ fn promote_publishes_the_latest_versions_once() {
     assert_eq!(run(folder, &["prompt", "get", "greeting", "-n", "prod"]), "two");
     assert!(run(folder, &["namespace", "ls"]).contains("prod"));
     assert!(!run(folder, &promote).contains("greeting"));
-    // The target has gone ahead, so the version gets the next number there.
+    // The target is ahead, so the version gets the target's next number.
     push_skill(folder, "A hotfix.", &["-n", "prod"]);
     assert!(run(folder, &promote).contains("~ skill tidy"));
     assert!(run(folder, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
@@ -232,7 +232,7 @@ fn promote_publishes_the_latest_versions_once() {
         false
     );
 
-    // A rule refuses the skill, so the config is not promoted either.
+    // An approval rule rejects the skill, so the config is not promoted either.
     push_skill(folder, "Sort a fourth time.", &["-n", "test"]);
     run(folder, &["config", "put", "b.txt", "prompt", "-n", "test"]);
     run(

@@ -1,4 +1,4 @@
-//! The files that people give to `skill push`, `prompt put`, `mcp put` and `agent put`, and what clients then get.
+//! Input files of `skill push`, `prompt put`, `mcp put` and `agent put`, and what clients receive as a result.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -74,7 +74,7 @@ fn a_folder_of_skills_is_taken_or_named() {
         &run(folder, &["skill", "get", "a", "out"]),
         &["not part of this version: old"],
     );
-    // The copy keeps the number, although its files name another.
+    // The copy keeps the version number, although its files specify a different one.
     run(folder, &["config", "promote", "public", "prod", "--yes"]);
     run(
         folder,
@@ -132,7 +132,7 @@ fn the_mcp_registry_shows_a_server_json_again() {
     let folder = folder.path();
     let remotes = json!([{"type": "streamable-http", "url": "https://notes.example/mcp", "headers": [{"name": "Key"}]}]);
     let file = json!({"name": "example/Notes", "title": "N", "description": "D", "version": "1.0.0", "remotes": remotes});
-    // As Notepad saves it.
+    // UTF-16 with a byte order mark, as Notepad saves it.
     let utf16 = format!("\u{feff}{file}\r\n");
     write(
         folder,

@@ -1,4 +1,4 @@
-//! What a config has beside its text, in the copies that the command line makes.
+//! Config attributes are preserved by the commands that copy configs.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::run::{run, started};
 use support::process::Node;
 
-/// A config as a client encrypts it, with a value for each attribute.
+/// A client-encrypted config with a value for each attribute.
 const ENCRYPTED: &str = "dataId=cipher-aes-db&group=g&type=yaml&appName=shop&config_tags=a,b&desc=it%27s:+about&use=u&effect=e&\
                          schema=%7B%7D";
 
@@ -19,7 +19,7 @@ fn publish(node: &Node, namespace: &str, content: &str, key: &str) {
     assert_eq!(node.ask("POST", &target).body, "true");
 }
 
-/// All that the command line knows of the config.
+/// Returns the config with all attributes that the CLI shows.
 fn whole(folder: &Path, namespace: &str) -> Value {
     let told = run(
         folder,
@@ -69,7 +69,7 @@ fn every_copy_has_all_that_is_beside_the_text() {
     run(folder, &["restore", "saved", "--configs-of", "from", "--yes"]);
     assert_eq!(whole(folder, "from"), original, "restore");
 
-    // The key changes with the text, and comes back with it.
+    // The encrypted data key changes with the content, and is restored with it.
     publish(&node, "from", "BBBB", "KEY2");
     let history = run(
         folder,
@@ -117,7 +117,7 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     );
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
 
-    // People edit the list, and so does everybody who publishes.
+    // Edits of the metadata file are pushed, and attribute changes on the server are pulled.
     fs::write(&list, text.replace("it''s: about", "Prices")).expect("a file");
     assert!(push("from").contains("~ g/cipher-aes-db (description)"));
     publish(&node, "from", "AAAA", "KEY1");
@@ -125,7 +125,7 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     assert!(told.contains("~ g/cipher-aes-db (description)"), "{told}");
     assert_eq!(fs::read_to_string(&list).expect("a list"), text);
 
-    // Without the list nobody knows the key. The server keeps what it has, and a new config cannot get one.
+    // Without the metadata file, the key is unknown. The server keeps its existing key, and a new config gets none.
     fs::remove_file(&list).expect("it is there");
     let before = whole(folder, "from");
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
@@ -136,7 +136,7 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
         )
     );
 
-    // A list as Nacos and people write it.
+    // A metadata file in the style that Nacos and users write.
     fs::write(&list, "\u{feff}metadata:\r\n- dataId: plain.yaml\r\n  group: DEFAULT_GROUP\r\n  desc: Prices\r\n  type: yml\r\n")
         .expect("a file");
     assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description)"));

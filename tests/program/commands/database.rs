@@ -1,4 +1,4 @@
-//! The database behind a Nacos is imported. It is played by MariaDB, if that is on this machine.
+//! Import from the database of a Nacos server. Uses MariaDB, if it is installed.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use support::wait::until_blocking;
 
 const TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
 
-/// A running MariaDB with the tables. It ends with this value.
+/// A running MariaDB with the Nacos tables. Killed on drop.
 struct Database {
     process: Child,
     port: u16,
@@ -22,7 +22,7 @@ struct Database {
 
 impl Drop for Database {
     fn drop(&mut self) {
-        // It may have ended by itself, after which there is nothing to do.
+        // The process may have exited already, which is fine.
         drop(self.process.kill());
         drop(self.process.wait());
     }
@@ -65,7 +65,7 @@ impl Database {
                 "--skip-name-resolve",
             ])
             .arg(format!("--port={port}"));
-        // As root it only starts when it is told to.
+        // As root, MariaDB starts only with an explicit option.
         let server = if rustix::process::geteuid().is_root() {
             server.arg("--user=root")
         } else {

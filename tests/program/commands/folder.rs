@@ -1,4 +1,4 @@
-//! `rnacos config pull` and `push` with folders as people have them. Nothing is lost, and nothing is changed in silence.
+//! `rnacos config pull` and `push` with realistic directories. No data is lost, and nothing is changed silently.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -18,14 +18,14 @@ fn read(folder: &Path, path: &str) -> String {
     fs::read_to_string(folder.join(path)).expect("a file")
 }
 
-/// Makes a namespace with a config `app.yaml` of the default group.
+/// Creates a namespace with a config `app.yaml` in the default group.
 fn with_namespace(folder: &Path, name: &str) {
     run(folder, &["namespace", "add", name]);
     write(folder, "text", "a: 1\n");
     run(folder, &["config", "put", "app.yaml", "text", "-n", name]);
 }
 
-/// Both outputs of a command, and its exit code.
+/// Returns the stdout and stderr of a command, and its exit code.
 fn told(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let output = try_run(folder, arguments);
     let text = [output.stdout, output.stderr].concat();
@@ -88,7 +88,7 @@ fn a_namespace_that_is_not_there_empties_no_folder() {
     );
     assert!(!folder.join("new").exists());
     assert_eq!(read(folder, "tree/DEFAULT_GROUP/app.yaml"), "a: 1\n");
-    // A namespace with configs does delete the files of those that are gone.
+    // Pulling a non-empty namespace does delete the files of deleted configs.
     write(folder, "tree/DEFAULT_GROUP/gone.yaml", "a: 1\n");
     let told = run(
         folder,
@@ -182,7 +182,7 @@ fn files_are_taken_as_people_save_them() {
     );
     assert_eq!((&*get("mark.yaml"), &*get("utf16.yaml")), ("a: 1\n", "a: 1\n"));
 
-    // The files stay as they are, in both directions.
+    // The files are unchanged by both push and pull.
     let told = run(folder, &["config", "pull", "tree"]);
     assert!(told.contains("0 written, 0 deleted, 5 unchanged"), "{told}");
     assert!(run(folder, &["config", "push", "tree", "--yes"]).contains("0 changed, 0 deleted, 5 unchanged"));
@@ -190,7 +190,7 @@ fn files_are_taken_as_people_save_them() {
         assert_eq!(fs::read(folder.join("tree/g").join(name)).expect("a file"), bytes);
     }
 
-    // Only the line ends differ, as after a checkout on Windows.
+    // Only the line endings differ, as after a checkout on Windows.
     write(folder, "tree/g/crlf.yaml", "a: 1\nb: 2\n");
     let told = run(folder, &["config", "push", "tree", "--dry-run"]);
     assert!(
@@ -219,7 +219,7 @@ fn links_lead_where_they_did() {
     assert!(code == Some(1) && told.contains("! g/app.yaml"), "{told}");
     assert_eq!(read(folder, "common.yaml"), "a: 1\n", "others may use it too");
 
-    // A link that leads nowhere is no order to delete.
+    // A broken symlink does not cause a deletion.
     fs::remove_file(folder.join("common.yaml")).expect("it is there");
     write(folder, "tree/g/other.yaml", "a: 1\n");
     let told = refused(folder, &["config", "push", "tree", "--prune", "--yes"]);

@@ -1,4 +1,4 @@
-//! `rnacos limit`, from another machine and with a login.
+//! `rnacos limit`, run remotely with credentials.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Companies come from r-nacos and Nacos, and can leave again.
+//! Migration from r-nacos and Nacos, and back.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -56,7 +56,7 @@ fn everything_in_a_transfer_file_of_r_nacos_comes_along() {
     );
 
     let done = report(folder, &import);
-    // No client of Nacos could ask for this name.
+    // No Nacos client could request this name.
     let refused = "public/DEFAULT_GROUP/中文.yaml";
     assert_eq!(with(&done, "refused"), [format!("config {refused}")], "{done:#}");
     assert_eq!(with(&planned, "created"), with(&done, "created"));
@@ -70,7 +70,7 @@ fn everything_in_a_transfer_file_of_r_nacos_comes_along() {
     ] {
         assert!(with(&done, "created").contains(&item), "{item}: {done:#}");
     }
-    // A password of before is still the one of the user.
+    // The user's existing password still works.
     let login = node.ask(
         "POST",
         "/nacos/v3/auth/user/login?username=ci_bot&password=Invented-2",
@@ -114,7 +114,7 @@ fn a_transfer_file_has_all_that_r_nacos_can_hold() {
     let folder = folder.path();
     unpack(Path::new(SAMPLES), folder);
     report(folder, &["import", "r-nacos", "rnacos-transfer.data"]);
-    // Something that has no place there.
+    // An item that r-nacos cannot store.
     run(folder, &["role", "add", "auditor", "ci_bot"]);
     run(
         folder,
@@ -138,7 +138,7 @@ fn a_transfer_file_has_all_that_r_nacos_can_hold() {
     assert!(told.contains("--policy overwrite"), "{told}");
     let names = |report: &Value| -> BTreeSet<String> {
         let created = with(report, "created").into_iter();
-        // Roles and permissions are a part of the user there.
+        // In r-nacos, roles and permissions are part of the user record.
         let created = created.filter(|item| !item.starts_with("role ") && !item.starts_with("permission "));
         created.map(str::to_owned).collect()
     };
@@ -212,7 +212,8 @@ fn a_company_comes_from_nacos_and_leaves_again() {
     }
 }
 
-/// A mock that reads only what the controllers read holds the same afterwards as the one at the beginning.
+/// After import and export, a second mock has the same data as the first. The mocks read only what the Nacos
+/// controllers read.
 #[test]
 fn all_that_nacos_tells_arrives_in_another_one() {
     for kind in [Kind::Nacos3, Kind::Nacos24, Kind::Nacos22] {
@@ -224,7 +225,7 @@ fn all_that_nacos_tells_arrives_in_another_one() {
         assert_eq!(with(&done, "refused"), Vec::<&str>::new(), "{kind:?}: {done:#}");
         assert!(with(&done, "created").contains(&"variant beta of dev/g/a.yaml"));
 
-        // No API takes the hash of a password.
+        // No API accepts a password hash.
         let users = old.state().others.users.clone();
         new.state().others.users = users;
         let done = report(folder, &["export", "nacos", &new.url]);
@@ -243,7 +244,7 @@ fn all_that_nacos_tells_arrives_in_another_one() {
     }
 }
 
-/// What a company has.
+/// Fills the mock with the data of a typical deployment.
 fn fill(state: &mut State) {
     let has_keys = state.kind != Kind::Nacos22;
     let text = str::to_owned;
@@ -303,7 +304,7 @@ fn fill(state: &mut State) {
     state.others.roles.push([text("readers"), text("anna")]);
     let permission = ["readers", "dev:*:*", "r"].map(text);
     state.others.permissions.push(permission);
-    // Nacos 1 and 2 allow nothing for `public:`.
+    // In Nacos 1 and 2, a permission for `public:` grants nothing.
     let public = if state.kind == Kind::Nacos3 { "public" } else { "" };
     let permission = [text("readers"), format!("{public}:*:config/*"), text("r")];
     state.others.permissions.push(permission);

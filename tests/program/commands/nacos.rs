@@ -1,5 +1,5 @@
-//! The command line with servers of other makers. They are played by a mock that reads only what the controllers of Nacos
-//! read, so that a parameter or header with a wrong name has no effect.
+//! The CLI against third-party servers. They are simulated by a mock that reads only what the Nacos controllers read,
+//! so that a misnamed parameter or header has no effect.
 
 pub(crate) mod configs;
 pub(crate) mod mock;
@@ -18,7 +18,7 @@ use self::mock::{Kind, Mock};
 
 const ALL: [Kind; 4] = [Kind::Nacos3, Kind::Nacos24, Kind::Nacos22, Kind::RNacos];
 
-/// The id of the default namespace in requests of API v1 is empty.
+/// In API v1 requests, the ID of the default namespace is empty.
 fn public(kind: Kind) -> &'static str {
     if kind == Kind::Nacos3 { "public" } else { "" }
 }
@@ -50,7 +50,7 @@ impl User<'_> {
         String::from_utf8(output.stdout).expect("text")
     }
 
-    /// Runs a command that must end with exit code 1, and returns all that it says.
+    /// Runs a command that must exit with code 1, and returns all its output.
     fn refused(&self, arguments: &[&str]) -> String {
         let output = self.try_run(arguments);
         assert_eq!(output.status.code(), Some(1), "rnacos {arguments:?}: {output:?}");
@@ -64,7 +64,7 @@ impl User<'_> {
     }
 }
 
-/// Lets somebody use the command line with a server of each kind.
+/// Runs a CLI test against a mock server of each kind.
 fn with_each(kinds: &[Kind], test: impl Fn(Kind, &Mock, &User<'_>)) {
     for kind in kinds {
         let (folder, mock) = (TempDir::new().expect("a folder"), Mock::start(*kind));
@@ -117,7 +117,7 @@ fn a_change_by_somebody_else_is_never_overwritten() {
         user.refused(&["config", "put", "app.yaml", "mine", "--if-md5", md5]);
         assert_eq!(theirs("DEFAULT_GROUP"), "a: 1\n", "{kind:?}");
 
-        // These have read the config before somebody else changes it. Only a condition in the request helps then.
+        // These commands read the config before the concurrent change, so only a conditional request can detect it.
         if !matches!(kind, Kind::Nacos3 | Kind::Nacos24) {
             return;
         }
@@ -132,7 +132,7 @@ fn a_change_by_somebody_else_is_never_overwritten() {
         assert!(told.contains("DEFAULT_GROUP/app.yaml"), "{told}");
         assert_eq!(theirs("DEFAULT_GROUP"), "a: 4\n", "{kind:?}");
 
-        // A new one, too.
+        // The same for a new config.
         user.write("tree/DEFAULT_GROUP/app.yaml", "a: 4\n");
         user.write("tree/new/app.yaml", "a: 5\n");
         meanwhile("new", "a: 6\n");
@@ -185,7 +185,7 @@ fn a_new_text_keeps_what_the_config_has_beside_it() {
                 .get(public, "DEFAULT_GROUP", "app.yaml")
                 .expect("a config")
         };
-        // API v3 of Nacos does not tell these, so nobody can send them again.
+        // Nacos API v3 does not return these attributes, so a client cannot send them back.
         let expected = |content: &str| match kind {
             Kind::Nacos3 => Stored {
                 purpose: String::new(),
@@ -233,7 +233,7 @@ fn copies_have_the_key_of_an_encrypted_config_or_are_not_made() {
         };
         let has_place = matches!(kind, Kind::Nacos3 | Kind::Nacos24);
         if kind == Kind::RNacos {
-            // It has the text alone, and a copy cannot be better than its source.
+            // This server returns only the content, so a copy cannot have the key.
             return;
         }
         for copy in [

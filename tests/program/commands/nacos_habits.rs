@@ -1,4 +1,5 @@
-//! Import and export with what a Java Nacos does beside storing: it decrypts, hides namespaces, and lets operators win.
+//! Import and export against the quirks of Java Nacos: it decrypts configs, hides namespaces, and gives operator
+//! overrides precedence.
 
 use std::fs;
 use std::path::Path;
@@ -36,7 +37,8 @@ fn instance(namespace: &str, service: &str, ip: &str) -> Registered {
     }
 }
 
-/// A Nacos with a plugin and one encrypted config, whose plain text is `secret`. The mock has no gRPC port.
+/// A mock Nacos with an encryption plugin and one encrypted config, whose plaintext is `secret`. The mock has no gRPC
+/// port.
 fn encrypting(kind: Kind) -> Mock {
     let mock = Mock::start(kind);
     mock.state().has_plugin = true;
@@ -48,7 +50,7 @@ fn encrypting(kind: Kind) -> Mock {
     mock
 }
 
-/// The names below a notice; `None` if the report does not have it.
+/// The names listed under a notice; `None` if the report does not have that notice.
 fn notice<'a>(report: &'a Value, topic: &str) -> Option<&'a Value> {
     let mut all = report["notices"].as_array().expect("notices").iter();
     all.find(|notice| notice["topic"] == topic)
@@ -69,7 +71,8 @@ fn an_encrypted_config_is_stored_in_plain_text_only_on_request() {
     let here = || said(folder, &["config", "get", SECRET, "-g", "g"]);
     let names = json!([format!("public/g/{SECRET}")]);
 
-    // Nacos 2 has the cipher text only on its gRPC port. A proxy, which the mock plays too, does not reach that.
+    // Nacos 2 returns the ciphertext only on its gRPC port, which is unreachable through a proxy. The mock also acts as
+    // the proxy.
     let old = encrypting(Kind::Nacos24);
     let import = ["import", "nacos", &old.url, "--remote-proxy", &old.url];
     let (code, text) = said(folder, &import);
@@ -89,7 +92,7 @@ fn an_encrypted_config_is_stored_in_plain_text_only_on_request() {
     assert_eq!(notice(&done, "staysEncrypted"), Some(&names));
     assert_eq!(here().1.trim(), "terces");
 
-    // The way back, twice: what Nacos shows is not what it has stored.
+    // Export back to Nacos, twice, because Nacos returns different content than it stores.
     for kind in [Kind::Nacos24, Kind::Nacos3] {
         let empty = Mock::start(kind);
         empty.state().has_plugin = true;
@@ -105,7 +108,7 @@ fn an_encrypted_config_is_stored_in_plain_text_only_on_request() {
         assert_eq!(there, new.state().configs.get("public", "g", SECRET));
     }
 
-    // A zip file of Nacos has the plain text and no key.
+    // A Nacos zip export has the plaintext and no key.
     fs::write(folder.join("plain"), "secret").expect("a file");
     run(folder, &["config", "put", "cipher-aes-plain", "plain", "-g", "g"]);
     run(folder, &["export", "zip", "all.zip"]);
@@ -200,7 +203,7 @@ fn an_exported_instance_wins_over_what_an_operator_has_set_there() {
     }
     let export = ["export", "nacos", &old.url, "--policy", "overwrite"];
     assert_eq!(with(&report(folder, &export), "changed").len(), 2);
-    // The second instance gets no such setting, which would hide its later registrations.
+    // The second instance gets no override, because an override would mask its later registrations.
     assert_eq!(old.state().services.overrides, set(false));
     assert_eq!(report(folder, &export)["counts"]["changed"], 0);
     node.stop();
@@ -294,7 +297,7 @@ fn an_export_to_nacos_2_2_names_what_it_cannot_hold_and_can_be_repeated() {
     for line in [
         "~ namespace dev",
         "+ config public/g/a: without type",
-        // It checks requests for services over gRPC against the second one.
+        // Nacos 2.2 authorizes gRPC naming requests against the second resource.
         "+ permission shop public:*:* r: as :*:* and public:*:*",
     ] {
         assert!(text.contains(line), "{line}: {text}");

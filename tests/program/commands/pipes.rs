@@ -1,11 +1,11 @@
-//! Commands whose output nobody reads to its end, as in `rnacos … | head`.
+//! Commands whose output pipe is closed early, as in `rnacos … | head`.
 
 use std::io::{PipeWriter, pipe};
 use std::process::{Command, Stdio};
 
 use super::run::started;
 
-/// The end of a pipe that nobody reads.
+/// Returns the write end of a pipe that has no reader.
 fn unread() -> PipeWriter {
     let (_, writer) = pipe().expect("a pipe");
     writer
@@ -47,7 +47,7 @@ fn a_reader_that_stops_is_no_failure() {
             let command = command.current_dir(folder.path()).stdin(Stdio::null());
             support::process::output_of(command.stdout(out).stderr(errors).spawn().expect("it runs"))
         };
-        // Each is run twice. The second time some refuse, such as `user add`.
+        // Each command is run twice. Some, such as `user add`, fail the second time.
         let output = run(unread().into(), Stdio::piped());
         let told = String::from_utf8_lossy(&output.stderr);
         assert!(

@@ -1,4 +1,4 @@
-//! A command reports what has happened, and says when that is only a part of what was asked.
+//! Commands report what actually happened, including partial results.
 
 use super::with_users::TestServer;
 use support::process::output;
@@ -11,7 +11,7 @@ fn undo_skips_publishes_that_changed_nothing() {
     };
     publish("good", "r6");
     publish("bad", "r7");
-    // The repetition is by another user, so it does not count as a part of the first release.
+    // Another user repeats the publish, so it does not count as part of the first release.
     let token = server.add_user("job", "prod:*:*", "rw");
     let target = "/nacos/v3/admin/cs/config?namespaceId=prod&groupName=DEFAULT_GROUP&dataId=a&content=bad&changeMessage=r7";
     assert_eq!(server.node.ask_as(&token, "POST", target).status, 200);

@@ -1,8 +1,9 @@
-//! Three rules that hold for all commands. Each test reads the commands from the help, and fails for one that it lacks.
+//! Three rules that apply to all commands. Each test reads the list of commands from the help, and fails if it does not
+//! cover one.
 //!
-//! 1. Success means that it happened.
-//! 2. What goes in comes out.
-//! 3. An address is an address, not a text.
+//! 1. A command succeeds only if it had the requested effect.
+//! 2. Content round-trips unchanged.
+//! 3. Addresses are compared by value, not as strings.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,7 +24,7 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
         let help = output(asked.env_clear().args(command.split_whitespace()).arg("-h"));
         let help = String::from_utf8(help.stdout).expect("text");
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        // A line that is indented more goes on with a description.
+        // A line with deeper indentation continues a description.
         let names = listed.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
         let below = names.filter(|name| !matches!(*name, "help" | ""));
         open.extend(below.map(|name| format!("{command} {name}").trim().to_owned()));
@@ -59,14 +60,14 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// The exit code of a command, and all that it has printed.
+/// The exit code of a command, and all its output.
 fn outcome(folder: &Path, line: &str) -> (Option<i32>, String) {
     let output = try_run(folder, &words(line));
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     (output.status.code(), printed)
 }
 
-/// Commands that cannot do what they are asked, each with a part of its message.
+/// Commands that must fail, each with a substring of its error message.
 const IN_VAIN: &[(&str, &str)] = &[
     ("config get nosuch", "nosuch"),
     ("config put a nosuch", "nosuch"),
@@ -150,7 +151,7 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("recover force-single --data-dir nosuch", "nosuch"),
 ];
 
-/// Commands for which nothing can be missing: they list, search, wait for what may come, or make what is not there.
+/// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
 const NEVER_IN_VAIN: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
     permission list, cluster status, completions, man";
@@ -158,7 +159,7 @@ const NEVER_IN_VAIN: &str = "config ls, config search, config watch, config edit
 #[test]
 fn success_means_that_it_happened() {
     let lines = IN_VAIN.iter().map(|(line, _)| *line);
-    // The tests of the last two have their cases: one needs a feature, the other takes no settings file.
+    // The last two are covered by their own tests: one needs a feature, the other takes no settings file.
     assert_covered(
         &["Usage"],
         lines
@@ -194,7 +195,7 @@ const SERVER: &str = r#"{"name": "com.example/notes", "title": "笔记", "versio
 const CARD: &str =
     r#"{"name": "Help Desk", "description": "订票", "version": "1", "url": "http://a/", "own": [1]}"#;
 
-/// A file, its content, the commands that take it in, and the one that prints it again or writes it below `out`.
+/// A file, its content, the commands that upload it, and the command that prints it again or writes it below `out`.
 const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
     (
         "a.txt",
@@ -287,7 +288,7 @@ fn what_goes_in_comes_out() {
     node.stop();
 }
 
-/// Commands in their order, each with a part of what it prints. Java writes the long form.
+/// Commands in execution order, each with a substring of its output. Java writes IPv6 addresses in the long form.
 const WITH_IPV6: &[(&str, &str)] = &[
     ("service register db [fd00:0:0:0:0:0:0:a]:80", "registered"),
     ("service register db [FD00::A]:80", "registered"),
@@ -301,7 +302,7 @@ const WITH_IPV6: &[(&str, &str)] = &[
 
 #[test]
 fn an_address_is_an_address() {
-    // The address of a webhook is a URL. `gathering` has a cluster on IPv6.
+    // The address of a webhook is a URL. `gathering` tests a cluster on IPv6.
     let others = ["webhook add", "cluster add"];
     assert_covered(
         &["ADDRESS", "IP:PORT"],
@@ -354,7 +355,7 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
         send("POST", false);
         assert!(!is_called());
     }
-    // The maintenance begins while the application is down, and also holds when it comes up.
+    // The maintenance starts while the application is down, and still applies when it comes up.
     take_out();
     send("POST", true);
     assert!(!is_called());

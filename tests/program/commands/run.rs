@@ -1,4 +1,4 @@
-//! Runs commands in the folder of a node.
+//! Runs commands in the directory of a node.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use support::process::{Node, output};
 use support::wait::until_blocking;
 
-/// Runs `rnacos` in the folder of a node, like its operator.
+/// Runs `rnacos` in the directory of a node, as its operator would.
 pub(crate) fn try_run(folder: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
     let command = command

@@ -1,5 +1,5 @@
-//! Import, `follow` and export share one base. A second server stands for Nacos; `tests/suites/migration` runs the same
-//! steps against its mock and against the real one.
+//! Import, `follow` and export share one sync base. A second server stands in for Nacos; `tests/suites/migration` runs
+//! the same steps against its mock and against real Nacos.
 
 use super::with_users::{PASSWORD, TestServer};
 use support::wait::until_blocking;
@@ -8,7 +8,7 @@ use support::wait::until_blocking;
 struct Imported {
     here: TestServer,
     there: TestServer,
-    /// The address of the other registry, with its login.
+    /// The address of the other registry, with its credentials.
     remote: String,
 }
 
@@ -25,7 +25,7 @@ impl Imported {
         Imported { here, there, remote }
     }
 
-    /// Each kind of change once.
+    /// Applies one change of each kind.
     fn diverge(&self) {
         let (here, there) = (&self.here, &self.there);
         put(here, "a", "here");
@@ -102,7 +102,7 @@ fn follow_lists_its_writes_and_keeps_the_change_of_each_side() {
         ["conflict, changed on both sides: public/DEFAULT_GROUP/e"]
     );
 
-    // The base outlasts the task.
+    // The sync base outlives the sync task.
     until_blocking("following ends", || here.run("follow finish").code == 0);
     until_blocking("the task is gone", || here.run("follow status").code == 1);
     put(there, "a", "newer");
@@ -145,7 +145,7 @@ fn base_does_not_apply_to_another_registry() {
     );
     sides.here.ok(&format!("export nacos {remote} --without-users"));
     assert_eq!(state(&empty), "old old old old old old [1, 1]");
-    // The same registry under another name still has its base.
+    // The sync base still applies to the same registry under another name.
     sides.there.ok("config rm a");
     let planned = sides.here.ok(&format!(
         "follow nacos {} --dry-run",

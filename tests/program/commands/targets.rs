@@ -1,4 +1,4 @@
-//! A command with a mistyped namespace, group, profile or server is refused, or warns.
+//! A command with a mistyped namespace, group, profile or server fails or warns.
 
 use super::with_users::{PASSWORD, TestServer};
 

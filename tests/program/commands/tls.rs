@@ -1,4 +1,4 @@
-//! Servers that ask for a certificate of the client.
+//! The CLI against servers that require a client certificate.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
@@ -33,7 +33,7 @@ fn the_command_line_shows_its_certificate() {
         .settings()
         .map(|(name, value)| format!("{name}={value}\n"))
         .concat();
-    // Clients compute the gRPC port from that of HTTP.
+    // Clients derive the gRPC port from the HTTP port.
     let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1000)).is_ok();
     let port = std::iter::repeat_with(ports::free).find(is_free).expect("ports");
     let settings = format!(
@@ -58,7 +58,7 @@ fn the_command_line_shows_its_certificate() {
     fs::write(folder.join("both.pem"), both.concat()).expect("a file");
     run(folder, &with(&["--cert-file", "both.pem"]));
 
-    // Changes come over gRPC.
+    // Change notifications arrive over gRPC.
     let server = &with(&["--cert-file", "both.pem"])[2..];
     let watch = [&["config", "watch", "a.yaml", "-g", "g", "--count", "1"], server].concat();
     let shown = watch_until_shown(folder, &watch, |number| {

@@ -27,7 +27,7 @@ pub(super) struct Ran {
 }
 
 impl Ran {
-    /// Checks the exit code, and that standard error contains a text.
+    /// Asserts the exit code, and that standard error contains a string.
     #[track_caller]
     pub(super) fn ends(self, code: i32, in_stderr: &str) -> String {
         assert!(self.code == code && self.stderr.contains(in_stderr), "{self:#?}");
@@ -108,7 +108,7 @@ impl TestServer {
         serde_json::from_str(&self.ok(&format!("{line} --json"))).expect("JSON")
     }
 
-    /// Sends a request as the administrator, and returns the body of its answer.
+    /// Sends a request as the administrator, and returns the response body.
     #[track_caller]
     pub(super) fn ask(&self, method: &str, target: &str) -> String {
         let answer = self.node.ask_as(&self.token, method, &format!("/nacos{target}"));

@@ -15,7 +15,7 @@ use support::wait::until_blocking;
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
 
-/// The files that the cases name.
+/// The files that the cases refer to.
 const FILES: [(&str, &str); 7] = [
     ("one", "value: 1\n"),
     ("two", "value: 2\n"),
@@ -103,7 +103,7 @@ impl<'a> Site<'a> {
         rows.iter().filter_map(id).collect()
     }
 
-    /// The command line of a case. Text after ` -- ` only tells it from an equal case.
+    /// The command line of a case. Text after ` -- ` only distinguishes it from an otherwise identical case.
     fn expand(&self, case: &str, other: &Site<'_>) -> String {
         let mut line = case.split(" -- ").next().unwrap_or_default().to_owned();
         if line.contains("$PROPOSAL") {
@@ -134,7 +134,7 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
         let done = site.run(&format!("{line}{flag}{input}"));
         let code = done.status.code().expect("an exit code");
         if json && code == 2 {
-            // Version 0.4 refuses the flag for some commands, and later cases need their effect.
+            // Version 0.4 rejects the flag for some commands, and later cases depend on their effect.
             site.run(&format!("{line}{input}"));
         }
         format!(
@@ -225,7 +225,7 @@ pub(super) fn help_of_all_commands(program: &Path) -> Vec<(String, String)> {
     all
 }
 
-/// Each argument of a help text that has a default of one word. Longer ones are descriptions.
+/// Returns the arguments in a help text that have a one-word default. Longer defaults are descriptions.
 pub(super) fn defaults(help: &str) -> Vec<(&str, &str)> {
     let (mut argument, mut found) = ("", Vec::new());
     for line in help.lines() {

@@ -1,4 +1,5 @@
-//! How one thing of each kind is written, found and removed. `NS`, `NAME` and `ID` stand for its namespace, name and number.
+//! The requests that write, find and remove one object of each kind. `NS`, `NAME` and `ID` are placeholders for its
+//! namespace, name and numeric ID.
 
 use domain::kinds::StoredKind;
 
@@ -7,18 +8,18 @@ use domain::kinds::StoredKind;
 pub(super) enum Ask {
     /// Method, path and parameters.
     Http(&'static str),
-    /// Arguments of the program, and its input. `DIR` stands for the folder of a skill.
+    /// Command-line arguments, and standard input. `DIR` is a placeholder for the directory of a skill.
     Program(&'static str, &'static str),
 }
 
-/// How to see that a thing exists.
+/// How to check that an object exists.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) enum Probe {
-    /// The answer has its name.
+    /// The response contains the object's name.
     Names(Ask),
-    /// Its namespace has one of its kind.
+    /// The object's namespace has an object of its kind.
     Counted,
-    /// There is no request for it.
+    /// No request can check it.
     #[default]
     None,
 }
@@ -102,7 +103,7 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
         K::NamespaceSetting => http("PUT /v3/console/rnacos/namespaces?namespaceId=NS&allow=%5B%22NAME%22%5D", "", ""),
         K::Quota => http("POST /v3/admin/cs/capacity?namespaceId=NS&quota=7", "", ""),
         K::Switch => http("PUT /v1/ns/operator/switches?entry=masters&value=NAME", "GET /v1/ns/operator/switches", ""),
-        // It is off, so nothing is sent.
+        // The webhook is disabled, so nothing is sent.
         K::Webhook => http(
             "POST /v3/console/rnacos/webhooks?name=NAME&url=http://receiver.invalid/token-of-the-chat&on=false",
             "GET /v3/console/rnacos/webhooks",
@@ -133,8 +134,8 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
             "GET /v3/console/rnacos/access/tokens",
             "DELETE /v3/console/rnacos/access/tokens?name=NAME",
         ),
-        // The server writes the first four. The others would change how all further requests are answered, or end with a
-        // connection; tests of their own write them.
+        // The server itself writes the first four. The others would affect all later requests, or last only as long as
+        // a connection; separate tests write them.
         K::Membership | K::Session | K::SigningSecret | K::Audit | K::LoginSetting | K::Follow | K::Lock => Sample::default(),
     }
 }

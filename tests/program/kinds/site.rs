@@ -1,4 +1,4 @@
-//! A server, and the requests of the samples to it.
+//! A test server that runs the sample requests.
 
 use std::io::{Seek as _, Write as _};
 use std::process::Command;
@@ -21,12 +21,12 @@ pub(super) struct Site {
     pub(super) admin: String,
 }
 
-/// One thing of a kind.
+/// One sample object of a kind.
 #[derive(Clone, Copy)]
 pub(super) struct Thing<'a> {
     pub(super) kind: StoredKind,
     pub(super) namespace: &'a str,
-    /// Tells it from others of its kind.
+    /// Distinguishes the object from others of its kind.
     pub(super) version: &'a str,
 }
 
@@ -36,7 +36,7 @@ impl Thing<'_> {
     }
 }
 
-/// What a request has answered, whether it was carried out or not.
+/// The response to a request: `Ok` if it succeeded, `Err` if it was rejected.
 pub(super) type Answered = Result<String, String>;
 
 impl Site {
@@ -59,7 +59,7 @@ impl Site {
         format!("http://{}", self.door.address())
     }
 
-    /// Creates a namespace with one thing of each kind that a request can write.
+    /// Creates a namespace with one object of each kind that a request can write.
     pub(super) async fn fill(&self, namespace: &str) {
         user(&self.door, &self.admin, "base", "other:*:*", "r").await;
         let config = format!("POST /v3/admin/cs/config?namespaceId={namespace}&groupName=g&dataId=base");
@@ -92,7 +92,7 @@ impl Site {
         self.http(&self.admin, &request, "").await.expect("a namespace");
     }
 
-    /// Sends a request such as `GET /v1/…`, with a body in JSON unless that is empty.
+    /// Sends a request such as `GET /v1/…`, with a JSON body unless `body` is empty.
     pub(super) async fn http(&self, token: &str, request: &str, body: &str) -> Answered {
         let (method, target) = request.split_once(' ').expect("a method and a path");
         let kind = if body.is_empty() {
@@ -112,7 +112,7 @@ impl Site {
         }
     }
 
-    /// The data that an administrator gets from a route of v3.
+    /// Returns the `data` field that an administrator gets from an API v3 route.
     pub(super) async fn data(&self, path: &str) -> Value {
         let answer = self
             .http(&self.admin, &format!("GET {path}"), "")
@@ -171,7 +171,7 @@ impl Site {
         }
     }
 
-    /// The number of a webhook, a limit or a proposal.
+    /// The numeric ID of a webhook, a limit or a proposal.
     async fn number_of(&self, thing: Thing<'_>) -> Value {
         let (list, field) = match thing.kind {
             StoredKind::Webhook => ("/v3/console/rnacos/webhooks", "number"),

@@ -1,4 +1,4 @@
-//! The requests that were recorded with the released versions, and how answers are compared.
+//! The requests recorded against the released versions, and the comparison of their responses.
 
 mod levels;
 mod rights;
@@ -10,14 +10,14 @@ use support::process::{Answer, Node};
 /// Extracts the part of a body that is compared.
 type Keep = fn(&str) -> Value;
 
-/// A request whose answer was recorded.
+/// A request whose response was recorded.
 struct Question {
     name: String,
     target: String,
     keep: Keep,
 }
 
-/// Names of the requests with different answers, together with both answers. Additional fields of objects are
+/// Returns the names of the requests whose responses differ, with both responses. Additional object fields are
 /// accepted.
 pub(crate) fn different(node: &Node, stored: &Map<String, Value>) -> Vec<String> {
     let mut answers = Map::new();
@@ -47,7 +47,7 @@ pub(crate) fn different(node: &Node, stored: &Map<String, Value>) -> Vec<String>
     different
 }
 
-/// Status, body and one header of an answer, as they were recorded.
+/// Status, body and one header of a response, in the recorded format.
 fn kept(answer: &Answer, keep: Keep, header: &str) -> Value {
     let body = match answer.status {
         200 => keep(&answer.body),

@@ -1,7 +1,7 @@
-//! The Chinese pages say what their English sources say. See "Chinese pages" in CONTRIBUTING.md.
+//! Checks that the Chinese pages match their English sources. See "Chinese pages" in CONTRIBUTING.md.
 //!
-//! Below each Chinese heading, a mark names the English section and its checksum at the time of the translation.
-//! `REWRITE=1` does not renew the marks, because only a reader can tell whether a translation is still right.
+//! Below each Chinese heading, a marker names the English section and its checksum at the time of translation.
+//! `REWRITE=1` does not update the markers, because only a reader can tell whether a translation is still correct.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -35,7 +35,7 @@ const TRANSLATIONS: [(&str, &str, &[&str]); 8] = [
     ),
 ];
 
-/// "The English text of this section is newer, and counts." A section with this line is not compared.
+/// "The English text of this section is newer and takes precedence." A section with this line is not compared.
 const OUTDATED: &str = "> 本节的英文原文已更新，请以英文版为准。";
 
 #[test]
@@ -82,7 +82,7 @@ struct Section {
     text: String,
 }
 
-/// Compares a Chinese page with its source. Each is given as its path and its text. Each problem says what to do.
+/// Compares a Chinese page with its source, each given as path and text. Each returned problem includes the fix.
 fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), parts: &[&str]) -> Vec<String> {
     static MARK: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
     let mut wrong = Vec::new();
@@ -95,7 +95,7 @@ fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), part
             "{source} has no section #{part} any more. Correct TRANSLATIONS in tests/project/docs/chinese.rs."
         ));
     }
-    // A page that translates only some sections has a title of its own.
+    // A page that translates only some sections has its own title.
     for section in sections(chinese).iter().skip(usize::from(!parts.is_empty())) {
         let place = format!("{page}:{}", section.line);
         let mark = MARK.captures(&section.text).map(|found| found.extract::<3>());
@@ -144,7 +144,7 @@ fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), part
     wrong
 }
 
-/// The text before the first heading belongs to no section.
+/// Splits a page into sections. Text before the first heading is ignored.
 fn sections(page: &str) -> Vec<Section> {
     let mut names = anchors(&page.split("```").step_by(2).collect::<String>()).into_iter();
     let mut sections: Vec<Section> = Vec::new();
@@ -177,13 +177,13 @@ fn selected(mut sections: Vec<Section>, parts: &[&str]) -> Vec<Section> {
     sections
 }
 
-/// The checksum stays the same if a paragraph is only wrapped anew.
+/// Builds the source marker of a section. Rewrapping a paragraph does not change the checksum.
 fn mark_of(source: &str, section: &Section) -> String {
     let checksum = checksum(&in_one_line(&section.text));
     format!("<!-- source: {source}#{} {checksum} -->", section.anchor)
 }
 
-/// One line for each fact that is not as often in one text as in the other.
+/// Returns one line for each fact that occurs a different number of times in the two texts.
 fn differences(english: &str, chinese: &str) -> String {
     let mut counts: BTreeMap<String, [usize; 2]> = BTreeMap::new();
     for (side, text) in [english, chinese].into_iter().enumerate() {
@@ -197,8 +197,8 @@ fn differences(english: &str, chinese: &str) -> String {
         .collect()
 }
 
-/// What a translation must keep: the lines of code blocks without their comments, code in the text, settings, and
-/// numbers that are written in digits.
+/// Extracts the facts that a translation must preserve: code block lines without comments, inline code, settings, and
+/// numbers written in digits.
 fn facts(text: &str) -> Vec<String> {
     static COMMENT: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^\s*|\s\s)(#|//) .*"));
     static TARGET: LazyLock<Regex> = LazyLock::new(|| pattern(r"\]\([^)\s]*\)"));

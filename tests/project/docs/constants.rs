@@ -1,7 +1,8 @@
-//! Fills the values of constants into a text.
+//! Substitutes the values of constants into a template.
 //!
-//! Most limits are private to their module, and the manual is no reason to publish them. So they are read from the
-//! source: `{FILE NAME}` stands for the constant `NAME` in `FILE.rs`, or for the first value of the field `name` there.
+//! Most limits are private to their module, and the manual is no reason to make them public, so they are read from the
+//! source code. `{FILE NAME}` stands for the constant `NAME` in `FILE.rs`, or for the first value of the field `name`
+//! in that file.
 
 use regex::{Captures, Regex};
 
@@ -41,7 +42,7 @@ fn value_in(source: &str, name: &str) -> Option<String> {
     })
 }
 
-/// Evaluates products and shifts. Anything else is `None`, so that no value is guessed.
+/// Evaluates products and shifts. Returns `None` for any other expression, so that no value is guessed.
 fn number(expression: &str) -> Option<u64> {
     if let Some((value, bits)) = expression.split_once(" << ") {
         return Some(number(value)? << number(bits)?);

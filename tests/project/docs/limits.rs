@@ -1,6 +1,6 @@
 //! The tables of limits in the manual. [`super::constants`] fills in the values.
 
-/// Page, mark and template of each table.
+/// Page, marker and template of each table.
 pub(super) const TABLES: &[(&str, &str, &str)] = &[
     ("docs/api.md", "http-limits", HTTP),
     ("docs/api.md", "grpc-limits", GRPC),

@@ -1,4 +1,4 @@
-//! Whatever a page or a message refers to must exist: links, anchors, headings and files.
+//! Checks that all links, anchors, headings and files that pages and messages refer to exist.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use regex::Regex;
 
 use super::pages::{anchors, headings, pages, read, root, text_files};
 
-/// Addresses of other sites are not fetched, because the tests need no network.
+/// External links are not fetched, so that the tests need no network.
 #[test]
 fn links_lead_to_files_and_headings() {
     let link = Regex::new(r#"\]\(([^)\s]+)\)|(?:src|href)="([^"]+)""#).expect("a pattern");
@@ -49,7 +49,7 @@ fn the_readme_links_to_every_page_of_the_manual() {
     }
 }
 
-/// Messages and comments name a page and put its heading, or the beginning of it, in quotes.
+/// Messages and comments cite a page by its name, with the heading (or a prefix of it) in quotes.
 #[test]
 fn pages_and_headings_that_the_code_names_exist() {
     let line_break = Regex::new(r"\\?\n\s*(?://[/!]?|#)?\s*").expect("a pattern");
@@ -84,7 +84,7 @@ fn files_that_the_pages_name_exist() {
             let first = word.split_once('/').map_or("", |(first, _)| first);
             let is_path =
                 !["", ".", "..", "target", "nacos_db"].contains(&first) && root().join(first).is_dir();
-            // Capital letters and the other signs stand for a part that the reader fills in.
+            // Capital letters and these characters mark a placeholder.
             let is_pattern = word.contains(['*', '{', '<', '$', ':', '…'])
                 || ["NAME", "TARGET"].iter().any(|part| word.contains(part));
             if is_path && !is_pattern {
@@ -99,7 +99,7 @@ fn files_that_the_pages_name_exist() {
     assert!(wrong.is_empty(), "no such files:\n{}", wrong.join("\n"));
 }
 
-/// Pages shorten the paths of source files, as in `consensus/node.rs`.
+/// Pages abbreviate the paths of source files, as in `consensus/node.rs`.
 #[test]
 fn source_files_that_the_pages_name_by_the_end_of_their_path_exist() {
     let short = Regex::new(r"`(\w+/[\w/]+\.rs)`").expect("a pattern");

@@ -1,4 +1,4 @@
-//! The files of the repository, and its pages as GitHub shows them.
+//! Access to the repository's files, and to its Markdown pages as GitHub renders them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -7,10 +7,10 @@ use std::sync::RwLock;
 
 use sha2::{Digest, Sha256};
 
-/// Folders that tools fill. They are not part of the repository.
+/// Directories that tools generate. They are not part of the repository.
 const GENERATED: [&str; 4] = [".git", "target", "node_modules", "nacos_db"];
 
-/// With `REWRITE=1`, one test writes pages while others read them. They must not see half of a page.
+/// With `REWRITE=1`, one test writes pages while others read them. This lock prevents partial reads.
 static FILES: RwLock<()> = RwLock::new(());
 
 pub(crate) fn root() -> &'static Path {
@@ -27,7 +27,7 @@ pub(crate) fn write(file: &str, text: &str) {
     fs::write(root().join(file), text).unwrap_or_else(|error| panic!("{file}: {error}"));
 }
 
-/// All text files of the repository with their contents. Paths start at its root.
+/// All text files of the repository with their contents. Paths are relative to the repository root.
 pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {
     let _reading = FILES.read();
     let mut files = BTreeMap::new();
@@ -50,7 +50,7 @@ pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {
     files
 }
 
-/// Eight hexadecimal digits that change when the text changes.
+/// Returns a checksum of the text as eight hexadecimal digits.
 pub(crate) fn checksum(text: &str) -> String {
     let digest = Sha256::digest(text);
     digest.iter().take(4).map(|byte| format!("{byte:02x}")).collect()
@@ -69,7 +69,7 @@ pub(super) fn headings(page: &str) -> impl Iterator<Item = &str> {
         .filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))
 }
 
-/// The anchors that GitHub gives to the headings. A repeated heading gets a number.
+/// The anchors that GitHub generates for the headings. A repeated heading gets a numeric suffix.
 pub(super) fn anchors(page: &str) -> Vec<String> {
     let mut counts = BTreeMap::new();
     let anchor = |heading: &str| {

@@ -1,4 +1,4 @@
-//! Versions are named by their numbers, and the changelog knows each of them.
+//! Checks that releases are referred to by version number, and that the changelog lists each of them.
 
 use std::path::Path;
 
@@ -51,7 +51,7 @@ fn outside_of_the_tests_only_the_changelog_names_commits() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// The recorded `--help` of each release says which settings it had.
+/// The recorded `--help` of each release lists the settings that it had.
 #[test]
 fn each_setting_names_the_version_that_brought_it() {
     let flags = RELEASES.map(|(version, commit)| {

@@ -1,17 +1,19 @@
-//! Loops of imports between the files of `src/http` and of `src/service`, and the order of the topics there.
+//! Checks import cycles between the files of `src/http` and of `src/service`, and the layering of the `src/service`
+//! submodules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ARROWS, SERVICE_BASE, is_test, production_lines, rust_files};
 
-/// Maximum number of files in a loop. They can only be understood together.
+/// Maximum number of files in an import cycle. Such files can only be understood together.
 const HTTP_LOOP_MAX: usize = 4;
-/// The same in `src/service`, where a topic and the files that implement its methods import each other.
+/// Maximum number of files in an import cycle in `src/service`, where a submodule and the files that implement its
+/// methods import each other.
 const SERVICE_LOOP_MAX: usize = 10;
 
-/// Names of modules, each with its code.
+/// Source code by module name.
 type Code = BTreeMap<String, String>;
-/// Names of modules, each with those that it imports.
+/// Imported modules by module name.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
@@ -40,7 +42,7 @@ fn topics_of_service_use_only_what_lies_below_them() {
             continue;
         };
         for other in imported {
-            // `mod.rs` offers `Services` to the adapters, and is above all topics.
+            // `mod.rs` exposes `Services` to the adapters, and is layered above all submodules.
             let used = topic_of(&other).unwrap_or_default();
             let is_base = SERVICE_BASE.contains(&&*used) && !SERVICE_BASE.contains(&&*topic);
             let is_allowed = (is_base || rows[row].1.contains(&&*used)) && position(&used) > Some(row);
@@ -56,9 +58,9 @@ fn topics_of_service_use_only_what_lies_below_them() {
     );
 }
 
-/// A file imports another one if a path in it, in `use` or elsewhere, begins with `crate::`, `super::`, `self::` or the
-/// name of a child module and leads to the other file or an item in it. `mod` lines, visibilities (`pub(in …)`),
-/// comments and tests do not count.
+/// Builds the import graph of a directory. A file imports another one if a path in it, in `use` or elsewhere, starts
+/// with `crate::`, `super::`, `self::` or the name of a child module and resolves to the other file or an item in it.
+/// `mod` lines, visibilities (`pub(in …)`), comments and tests are ignored.
 fn imports_below(folder: &str) -> Imports {
     let files = rust_files(folder).into_iter().filter(|file| !is_test(file));
     let code: Code = files
@@ -113,8 +115,8 @@ fn is_of_name(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
-/// Adds the innermost modules of a path, which may branch in braces. `at` is the module where it begins. Returns the text
-/// behind it.
+/// Resolves a path, which may branch in braces, and adds its innermost modules to `found`. `at` is the module in which
+/// the path starts. Returns the text after the path.
 fn follow<'a>(path: &'a str, mut at: String, code: &Code, found: &mut BTreeSet<String>) -> &'a str {
     let (name, rest) = path.split_at(path.find(|c| !is_of_name(c)).unwrap_or(path.len()));
     let child = format!("{at}::{name}");
@@ -133,7 +135,7 @@ fn follow<'a>(path: &'a str, mut at: String, code: &Code, found: &mut BTreeSet<S
     };
     while !branches.starts_with('}') {
         let rest = follow(branches.trim_start(), at.clone(), code, found);
-        // Skips a new name (`as …`).
+        // Skips a rename (`as …`).
         branches = rest.trim_start_matches(|c| c != ',' && c != '}');
         branches = branches.strip_prefix(',').unwrap_or(branches).trim_start();
     }

@@ -9,7 +9,8 @@ const FIELDS_MAX: usize = 12;
 /// Maximum number of public methods of a type.
 const METHODS_MAX: usize = 40;
 
-/// Plain data with more fields: requests, serialized answers and counters. Their fields are given by an API.
+/// Plain data structs that may have more fields: requests, serialized responses and counters. An API dictates their
+/// fields.
 const PLAIN_DATA: &[&str] = &[
     "src/service/cluster/members.rs: MemberState",
     "src/service/config/request.rs: NewConfig",
@@ -19,7 +20,7 @@ const PLAIN_DATA: &[&str] = &[
     "src/service/naming/switches.rs: Switches",
 ];
 
-/// Named fields count, whatever their visibility.
+/// All named fields are counted, regardless of visibility.
 #[test]
 fn structs_with_behaviour_have_few_fields() {
     let is_field = |line: &&String| line.starts_with(|c: char| c.is_ascii_lowercase()) && line.contains(':');
@@ -35,8 +36,8 @@ fn structs_with_behaviour_have_few_fields() {
     );
 }
 
-/// Every `pub fn` counts, also `async` and `const` ones and constructors, in all `impl` blocks of types with the same name.
-/// Methods of traits and those with a restricted visibility, such as `pub(super)`, do not.
+/// Counts every `pub fn`, including `async` and `const` ones and constructors, in all `impl` blocks of types with the
+/// same name. Trait methods and methods with restricted visibility, such as `pub(super)`, are not counted.
 #[test]
 fn types_have_few_public_methods() {
     let is_method = |line: &&String| line.starts_with("pub ") && line.contains(" fn ");

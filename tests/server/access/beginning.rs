@@ -1,4 +1,4 @@
-//! What needs a login before the first administrator exists.
+//! Routes that require authentication before the first administrator exists.
 
 use rnacos::http::routes::{Access, Route};
 use rnacos::http::table::ROUTES;
@@ -14,7 +14,7 @@ fn is_administration(route: &Route) -> bool {
     by_class || route.access != Access::Open && route.path.starts_with("/v3/admin/")
 }
 
-/// At feature level 1 there can be no users, so the server stays in the state that others only have in their first
+/// Feature level 1 does not support users, so the server stays in a state that normally lasts only for the first
 /// second.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_in_the_settings_closes_administration_from_the_first_request_on() {
@@ -37,7 +37,7 @@ async fn a_password_in_the_settings_closes_administration_from_the_first_request
         }
     }
     assert!(open.is_empty(), "{open:#?}");
-    // Applications go on without a login.
+    // Applications continue to work without credentials.
     let config = door
         .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
         .await;

@@ -1,4 +1,4 @@
-//! Logins to the web console are renewed while they are used.
+//! Web console sessions are renewed while they are in use.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use support::accounts::{PASSWORD, administrator, guarded, login, token, user};
 use support::door::{Answer, Door};
 use support::wait::until;
 
-/// Secret of the tokens, base64.
+/// Token signing secret, in Base64.
 const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
 const SESSION: &str = "/nacos/v3/console/rnacos/session";
 
@@ -23,13 +23,13 @@ async fn ask(door: &Door, request: &str, cookie: &str, form: &str) -> Answer {
     .await
 }
 
-/// The cookie that an answer sets, as `name=token`.
+/// The cookie that a response sets, as `name=token`.
 fn cookie(answer: &Answer) -> Option<String> {
     let cookie = answer.header("set-cookie")?;
     cookie.split(';').next().map(str::to_owned)
 }
 
-/// Logs in, and returns a cookie of this login that expires in a minute.
+/// Logs in, and returns a cookie for this session that expires in a minute.
 async fn old_login(door: &Door) -> String {
     let answer = ask(door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
     let new = cookie(&answer).expect("a cookie");
@@ -75,8 +75,8 @@ async fn a_login_to_the_console_lasts_while_it_is_used() {
     door.close().await;
 }
 
-/// Somebody who finds an open page must not be able to take the account over. Scripts show that they know the password or
-/// have a token.
+/// A person who finds an unattended console must not be able to take over the account. Scripts have already proven that
+/// they know the password or have a token.
 #[tokio::test(flavor = "multi_thread")]
 async fn in_the_console_a_new_password_needs_the_old_one() {
     let door = guarded().await;
@@ -107,7 +107,7 @@ async fn in_the_console_a_new_password_needs_the_old_one() {
     door.close().await;
 }
 
-/// Browsers come to any node through a load balancer.
+/// Behind a load balancer, a browser can reach any node.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_that_was_ended_is_renewed_by_no_node() {
     let settings = [
@@ -136,7 +136,7 @@ async fn a_login_that_was_ended_is_renewed_by_no_node() {
     ask(&second, &format!("DELETE {SESSION}"), &session, "").await;
     assert!(!is_renewed(&second, &session).await && !is_renewed(&first, &session).await);
 
-    // A node that was restarted learns of it from the others.
+    // A restarted node learns about the logout from the other nodes.
     second.close().await;
     let second = Door::open_in(folder, &settings).await;
     administrator(&second).await;

@@ -44,7 +44,7 @@ const ROUTES: &[(&str, &str, &[&str])] = &[
     ("GET", "/v3/auth/permission", &["role", "resource", "action"]),
 ];
 
-/// Routes that list entries and require the parameters of a page.
+/// List routes, which require pagination parameters.
 const LISTS: &[&str] = &[
     "/v1/auth",
     "/v1/auth/users",

@@ -13,10 +13,10 @@ pub(crate) fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     let mut row = |verb, path: &'static str, mut cases: Vec<Case>| {
         for case in &mut cases {
-            // An address has no quotes.
+            // A URL cannot contain raw quotes.
             case.input = case.input.replace('"', "%22").replace(' ', "%20");
         }
-        // Web consoles have the routes of operators below a path of their own.
+        // The web console has the admin routes under its own path prefix.
         let twin = path.replace("/v3/admin/ai/", "/v3/console/ai/");
         if twin != path {
             rows.push(Row {
@@ -198,7 +198,7 @@ fn of_mcp_versions() -> Routes {
     ]
 }
 
-/// These need the id of a program in a header, which the cases do not have.
+/// These routes need a client ID in a header, which the cases do not send.
 fn of_addresses() -> Routes {
     let address = || {
         vec![
@@ -255,7 +255,7 @@ fn of_agents() -> Routes {
     ]
 }
 
-/// Requests about a prompt or a skill that does not exist. `rest` has the other parameters.
+/// Requests for a prompt or a skill that does not exist. `rest` has the other parameters.
 fn unnamed(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
     vec![
         missing(rest, name),

@@ -1,13 +1,13 @@
-//! Invalid requests and the expected answers: for each route the cases that concern its own parameters. Where Nacos
-//! 2.5.1 was recorded (`tests/suites/oracle`) the expected texts are those of Nacos, otherwise those of this server.
+//! Invalid requests and the expected responses: for each route, the cases for its own parameters. Where Nacos 2.5.1 was
+//! recorded (`tests/suites/oracle`), the expected messages are those of Nacos, otherwise those of this server.
 
-/// An invalid request and its answer. `input` has the parameters. They are sent in the query and, if the method has a
-/// body, also as a form.
+/// An invalid request and its expected response. `input` has the parameters. They are sent in the query and, if the
+/// method has a body, also as a form.
 #[derive(Clone)]
 pub(crate) struct Case {
-    /// `a=1&b=2`
+    /// URL-encoded parameters, such as `a=1&b=2`.
     pub(crate) input: String,
-    /// Status of the answer.
+    /// Expected HTTP status.
     pub(crate) status: u16,
     /// Text that the body must contain.
     pub(crate) text: String,
@@ -16,11 +16,11 @@ pub(crate) struct Case {
 /// A route and its invalid requests.
 #[derive(Clone)]
 pub(crate) struct Row {
-    /// Method.
+    /// HTTP method.
     pub(crate) verb: &'static str,
     /// Path below the context path.
     pub(crate) path: &'static str,
-    /// True if the route reads parameters, so that malformed ones are refused. Other routes ignore them.
+    /// True if the route reads parameters, and therefore rejects malformed ones. Other routes ignore them.
     pub(crate) reads: bool,
     /// Invalid requests.
     pub(crate) cases: Vec<Case>,
@@ -58,7 +58,7 @@ pub(crate) fn long(length: usize) -> String {
     "a".repeat(length)
 }
 
-/// Invalid names of a config, which every route refuses. `rest` has the other required parameters.
+/// Invalid config names, which every route rejects. `rest` has the other required parameters.
 fn names(rest: &str) -> Vec<Case> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![
@@ -98,7 +98,7 @@ fn names(rest: &str) -> Vec<Case> {
             400,
             format!("Param 'namespaceId/tenant' {ILLEGAL}"),
         ),
-        // If a parameter occurs twice, the first value counts, even if the second one is invalid.
+        // If a parameter occurs twice, the first value is used, even if the second one is invalid.
         case(
             with("dataId=a%20b&dataId=kept&group=g"),
             400,
@@ -364,7 +364,7 @@ fn v1_namespace(verb: &str) -> Vec<Case> {
                 400,
                 "should not exceed 64",
             ),
-            // Nacos reports these errors only by `false`.
+            // Nacos reports these errors only by returning `false`.
             case("customNamespaceId=kept&namespaceName=n", 200, "false"),
             case("customNamespaceId=public&namespaceName=n", 200, "false"),
             case("customNamespaceId=new&namespaceName=a%23b", 200, "false"),
@@ -508,7 +508,7 @@ pub(crate) fn rows() -> Vec<Row> {
     ));
     for path in ["/v1/cs/metrics/current", "/v1/cs/metrics/cluster"] {
         let mut cases = names("ip=10.0.0.1");
-        // Without a config the server asks the clients for everything that they have.
+        // If no config is specified, the server queries the clients for all their configs.
         cases.retain(|case| !case.text.contains("invalid dataId") && !case.text.contains("&#39;dataId&#39;"));
         cases.extend([missing("", "ip", "String"), case("ip=a%20b", 400, ILLEGAL)]);
         rows.push(row("GET", path, cases));

@@ -2,7 +2,7 @@
 
 use super::cases::{Case, ILLEGAL, Row, case, long};
 
-/// Invalid names of a service, which every route refuses. `rest` has the other required parameters.
+/// Invalid service names, which every route rejects. `rest` has the other required parameters.
 fn services(rest: &str) -> Vec<Case> {
     let with = |name: &str| format!("{name}&{rest}");
     let too_long = |name: &str, max: usize| {
@@ -71,7 +71,7 @@ fn required(rest: &str) -> Vec<Case> {
     cases
 }
 
-/// Invalid addresses of an instance, which every route refuses.
+/// Invalid instance addresses, which every route rejects.
 fn places(rest: &str) -> Vec<Case> {
     let with = |place: &str| format!("serviceName=kept&{place}&{rest}");
     let port = "Param 'port' is illegal, the value should be between 0 and 65535.\r\n";

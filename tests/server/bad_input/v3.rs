@@ -18,18 +18,18 @@ pub(crate) fn field(input: &str, name: &str, kind: &str) -> Case {
     case(input, 400, text)
 }
 
-/// A missing parameter of a method.
+/// A missing parameter of a controller method.
 fn parameter(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type {kind} is not present");
     case(input, 400, text)
 }
 
-/// Invalid numbers and lists. API v3 reports them as an error of the server (500) with the reason in the message.
+/// Invalid numbers and lists. API v3 reports them as a server error (500) with the reason in the message.
 pub(crate) fn unreadable(input: &str, kind: &str) -> Case {
     case(input, 500, format!(" is not a valid {kind}\",\"data\":null"))
 }
 
-/// Invalid names of a config, which every route refuses.
+/// Invalid config names, which every route rejects.
 pub(crate) fn names(rest: &str) -> Vec<Case> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![
@@ -114,7 +114,7 @@ fn ids() -> Vec<Case> {
     ]
 }
 
-/// Changes of several configs together.
+/// Atomic changes of several configs.
 fn together() -> Vec<Case> {
     let unreadable = "changes must be a JSON array of changes";
     vec![
@@ -374,7 +374,7 @@ fn namespaces() -> Vec<Row> {
         let name = "\"data\":\"required parameter 'namespaceName' is missing\"";
         let id = || parameter("", "namespaceId", "String");
         let is_console = new == "customNamespaceId";
-        // Consoles get the code of a filter.
+        // Console routes return the error code of a filter.
         let code = if is_console {
             "\"code\":20002"
         } else {
@@ -404,7 +404,7 @@ fn namespaces() -> Vec<Row> {
     rows
 }
 
-/// Invalid names of an instance, or of a service alone.
+/// Invalid names of an instance, or only of a service.
 fn places(rest: &str) -> Vec<Case> {
     let with = |input: &str| format!("{input}&{rest}");
     vec![

@@ -1,4 +1,4 @@
-//! Compares an answer with a recorded one by the rules of `tests/suites/oracle/replay.py`, applied in the same order.
+//! Compares a response with a recorded one by the rules of `tests/suites/oracle/replay.py`, applied in the same order.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::replay::{Answer, Body, Case};
 
-/// How exactly answers are compared.
+/// How strictly responses are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rigour {
     /// Everything that does not change between recordings.
@@ -15,7 +15,7 @@ pub(crate) enum Rigour {
     Lenient,
 }
 
-/// A recorded answer.
+/// A recorded response.
 #[derive(Debug)]
 pub(crate) struct Recorded<'a>(pub &'a Value);
 
@@ -24,7 +24,7 @@ impl Recorded<'_> {
         self.0["status"].as_u64().unwrap_or(0)
     }
 
-    /// True for old paths that Nacos 3 has switched off. This server supports them.
+    /// True for old paths that Nacos 3 has disabled. This server supports them.
     pub(crate) fn is_gone(&self) -> bool {
         self.status() == 410
     }
@@ -47,7 +47,7 @@ pub(crate) fn strings(value: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Texts that only a Java server can produce. Their wording is not compared.
+/// Whether only a Java server can produce this message. The wording of such messages is not compared.
 fn is_javas(text: &str) -> bool {
     const SIGNS: [&str; 8] = [
         "java.",
@@ -62,7 +62,7 @@ fn is_javas(text: &str) -> bool {
     SIGNS.iter().any(|sign| text.contains(sign))
 }
 
-/// Lists the differences; empty if the answers agree.
+/// Lists the differences; empty if the responses match.
 pub(crate) fn diff(case: &Case, recorded: &Recorded<'_>, answer: &Answer, rigour: Rigour) -> Vec<String> {
     let lenient = rigour == Rigour::Lenient;
     let (wanted, got) = (recorded.status(), u64::from(answer.status));
@@ -266,7 +266,8 @@ fn flat(value: &Value) -> Flat {
     out
 }
 
-/// Selects the part of the body to be compared. With `pick` these are the elements of one list that contain a text.
+/// Selects the part of the body to compare. With `pick`, these are the elements of one list that contain a given
+/// string.
 fn view(case: &Case, body: &Value) -> Value {
     let mut body = body.clone();
     if let [key, text] = strings(&case.0["pick"]).as_slice()

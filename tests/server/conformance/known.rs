@@ -30,7 +30,7 @@ pub(crate) const KNOWN: &[(&str, &str)] = &[
     ),
 ];
 
-/// Fields that Nacos 3.2 and 3.3 added to answers of API v3, with the version. The recordings lack them.
+/// Fields that Nacos 3.2 and 3.3 added to API v3 responses, with the version. The recordings do not have them.
 pub(crate) const ADDED: &[(&str, &str)] = &[
     ("configTags", "in lists of configs since Nacos 3.2"),
     ("desc", "in lists of configs since Nacos 3.2"),
@@ -40,8 +40,8 @@ pub(crate) const ADDED: &[(&str, &str)] = &[
     ),
 ];
 
-/// Fields of successful answers that a recorded answer does not have, by the beginning of the path.
-/// Any other such field fails the test: some clients throw on a field that they do not know.
+/// Allowed fields of successful responses that the recorded response does not have, by path prefix. Any other such
+/// field fails the test, because some clients throw on unknown fields.
 pub(crate) const EXTRA: &[(&str, &[&str])] = &[
     (
         "/prometheus",
@@ -61,8 +61,8 @@ pub(crate) const EXTRA: &[(&str, &[&str])] = &[
     ("/v3/console/cs/history", &["attributes", "release"]),
 ];
 
-/// Recorded answers of Nacos 3.0.3 that Nacos 3.2 or 3.3 replaced, with the newer behaviour. `newest.json` has cases for
-/// it. They are not counted, and must differ from the recording.
+/// Recorded responses of Nacos 3.0.3 that Nacos 3.2 or 3.3 replaced, with the newer behavior. `newest.json` has cases
+/// for it. They are not scored, and must differ from the recording.
 pub(crate) const SUPERSEDED: &[(&str, &[&str])] = &[
     (
         "names that are not allowed are refused with `{code,message,data}` and not with text",

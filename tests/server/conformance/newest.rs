@@ -1,7 +1,7 @@
-//! Answers of API v3 that Nacos 3.2 and 3.3 changed, and that the recordings of 3.0.3 therefore lack.
+//! API v3 responses that changed in Nacos 3.2 and 3.3, and are therefore not in the recordings of 3.0.3.
 //!
-//! `newest.json` has a request and its expected answer in each line. Only what the line contains is compared. In it, `~`
-//! at the beginning of a text means that the answer contains the rest, and null that there is no such field.
+//! Each line of `newest.json` has a request and its expected response. Only the fields in that line are compared. A
+//! string that starts with `~` is matched as a substring, and null means that the field must be absent.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use support::wait::at_most;
 
 use super::replay::{Answer, Body, Case, Pass};
 
-/// Time limit for a case with `until`, which needs something that a new node does soon after its start.
+/// Timeout for a case with `until`, which waits for something that a new node does shortly after startup.
 const SOON: Duration = Duration::from_secs(20);
 
 /// Sends all requests of a list and returns the differences.

@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 pub(crate) struct Case(pub Value);
 
 impl Case {
-    /// Name, which is also the key of the recorded answer.
+    /// The case name, which is also the key of the recorded response.
     pub(crate) fn name(&self) -> &str {
         self.0["name"].as_str().unwrap_or_default()
     }
@@ -28,21 +28,21 @@ impl Case {
         self.0["group"].as_str().unwrap_or_default()
     }
 
-    /// True if the answer is not compared.
+    /// True if the response is not compared.
     pub(crate) fn is_setup(&self) -> bool {
         self.0["setup"].as_bool() == Some(true)
     }
 
-    /// True if the answer counts. Set-up requests do not count, nor does accidental behaviour of the Java server, nor
-    /// features that this server deliberately lacks: the registry of AI tools, and SQL over HTTP.
+    /// True if the response is scored. Setup requests are not scored, nor is accidental behavior of the Java server,
+    /// nor are features that this server deliberately omits: the registry of AI tools, and SQL over HTTP.
     pub(crate) fn is_scored(&self) -> bool {
         let path = self.0["path"].as_str().unwrap_or_default();
         let is_lacking = self.group().ends_with(".mcp") || path.contains("derby");
         !self.is_setup() && !self.0["quirk"].is_string() && !is_lacking
     }
 
-    /// True for lists of namespaces without a login. Nacos allows them; this server does not (docs/operations.md).
-    /// They are not counted.
+    /// True for unauthenticated namespace listings. Nacos allows them; this server does not (docs/operations.md). They
+    /// are not scored.
     pub(crate) fn is_anonymous_list(&self) -> bool {
         [
             "auth-open-namespaces-no-token",
@@ -52,7 +52,7 @@ impl Case {
     }
 }
 
-/// Variables of one pass: a unique part for all names, and values saved from earlier answers.
+/// Variables of one replay pass: a unique part for all names, and values saved from earlier responses.
 #[derive(Debug)]
 pub(crate) struct Pass {
     /// Address of the server.
@@ -63,18 +63,18 @@ pub(crate) struct Pass {
     saved: HashMap<String, String>,
 }
 
-/// An answer in which the unique part of names is masked.
+/// A response in which the unique part of names is masked.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
-    /// Status.
+    /// HTTP status.
     pub status: u16,
     /// Media type without its parameters.
     pub media: String,
-    /// Headers by their names in lower case.
+    /// Headers by lowercase name.
     pub headers: BTreeMap<String, String>,
     /// Body.
     pub body: Body,
-    /// Time until the answer.
+    /// Response time, in milliseconds.
     pub ms: u64,
     raw: String,
 }
@@ -105,7 +105,7 @@ impl Body {
 }
 
 impl Pass {
-    /// Begins a pass with a server.
+    /// Starts a replay pass against a server.
     pub(crate) fn new(address: SocketAddr, context: &'static str, run: &str) -> Pass {
         let saved = HashMap::from([("RUN".to_owned(), run.to_owned())]);
         Pass {
@@ -129,9 +129,9 @@ impl Pass {
         .await;
     }
 
-    /// Sends a case, and its `background` request at the same time. A read is repeated until `good` returns true, or
-    /// until its time limit. The Java server needs this because it applies writes asynchronously; this server must
-    /// give the right answer at once.
+    /// Sends a case, and its `background` request concurrently. A read is retried until `good` returns true or it times
+    /// out. The Java server needs this because it applies writes asynchronously; this server must respond correctly on
+    /// the first attempt.
     pub(crate) async fn send(&mut self, case: &Case, good: impl Fn(&Answer) -> bool) -> Answer {
         let has_wish = ["expect", "has", "lacks"]
             .iter()
@@ -154,7 +154,7 @@ impl Pass {
         });
         let beside = async {
             if let Some((after, request)) = background {
-                // The delay is part of the recorded case, whose answer says how long the main request has waited.
+                // The delay is part of the recorded case, whose response records how long the main request waited.
                 tokio::time::sleep(Duration::from_secs_f64(after)).await;
                 drop(exchange(self.address, request).await);
             }
@@ -347,7 +347,7 @@ impl Pass {
     }
 }
 
-/// Reads the texts in a zip file by their names.
+/// Reads the text entries of a zip file, by name.
 fn entries(bytes: &Bytes, mask: impl Fn(&str) -> String) -> Value {
     let mut zip = zip::ZipArchive::new(Cursor::new(bytes)).expect("a zip file");
     let mut entries = serde_json::Map::new();

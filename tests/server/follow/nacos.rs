@@ -1,11 +1,11 @@
-//! A small Nacos 2 with API v1. Three habits of its registry matter to a follower:
+//! A minimal mock of Nacos 2 with API v1. Three behaviors of its registry matter for sync:
 //!
 //! * Each client has one instance of a service: a second registration replaces the first. An HTTP client is an address
 //!   and a port.
-//! * Clients know nothing of each other. If two of them register the same address, it is listed twice.
-//! * A weight that an operator has set hides that of later registrations.
+//! * Clients are independent of each other. If two of them register the same address, it is listed twice.
+//! * An operator's weight override masks the weight of later registrations.
 //!
-//! `tests/suites/migration/mock` has all its habits, and is compared with the real server.
+//! `tests/suites/migration/mock` models all its behaviors, and is compared with the real server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use domain::model::Md5;
 use serde_json::{Value, json};
 
-/// HTTP clients that send no beats for this time are gone. In Nacos it is 30 s.
+/// HTTP clients expire after this time without a heartbeat. In Nacos it is 30 s.
 const EXPIRES: Duration = Duration::from_secs(20);
 
 /// An instance of a client.
@@ -31,7 +31,7 @@ pub(crate) struct Registered {
 
 #[derive(Default)]
 pub(crate) struct State {
-    /// Contents by tenant, group and data id.
+    /// Contents by tenant, group and Data ID.
     pub(crate) configs: BTreeMap<[String; 3], String>,
     /// Instances by client and service.
     pub(crate) clients: BTreeMap<(String, String), Registered>,
@@ -40,17 +40,17 @@ pub(crate) struct State {
     weights: BTreeMap<u16, f64>,
     /// Addresses that are listed twice, and since when.
     doubled: BTreeMap<(String, String, u16), Instant>,
-    /// The longest time for which one was.
+    /// The longest time for which an address was listed twice.
     pub(crate) doubled_for: Duration,
-    /// Answers all requests with 403.
+    /// Whether all requests are rejected with 403.
     pub(crate) is_closed: bool,
-    /// Number of requests that were answered so.
+    /// Number of requests that were rejected with 403.
     pub(crate) refused: u32,
-    /// Number of beats that kept an instance alive, by ip and port.
+    /// Number of heartbeats that kept an instance alive, by IP address and port.
     beats: BTreeMap<String, u32>,
 }
 
-/// A running server. It ends with the test's process.
+/// A running mock server. It runs until the test process exits.
 #[derive(Clone)]
 pub(crate) struct Nacos {
     pub(crate) url: String,
@@ -62,7 +62,7 @@ type Params = BTreeMap<String, String>;
 impl Nacos {
     pub(crate) fn start() -> Nacos {
         let (listener, grpc) = ports();
-        // A follower also tries the gRPC port, which must not belong to another server.
+        // A syncing server also tries the gRPC port, which must not belong to another server.
         std::thread::spawn(move || grpc.incoming().for_each(drop));
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let nacos = Nacos {
@@ -93,7 +93,7 @@ impl Nacos {
         self.state().configs.get(&key).cloned()
     }
 
-    /// An application registers over gRPC. It stays until it is removed.
+    /// Simulates an application that registers over gRPC. Its instance stays until it is removed.
     pub(crate) fn connect(&self, service: &str, ip: &str, port: u16) {
         let registered = Registered {
             ip: ip.to_owned(),
@@ -115,17 +115,17 @@ impl Nacos {
         state.note_doubled();
     }
 
-    /// An operator changes the weight of an instance.
+    /// Overrides the weight of an instance, as an operator would.
     pub(crate) fn weigh(&self, port: u16, weight: f64) {
         self.state().weights.insert(port, weight);
     }
 
-    /// Number of beats that have kept an instance alive.
+    /// Number of heartbeats that have kept an instance alive.
     pub(crate) fn beats(&self, address: &str) -> u32 {
         self.state().beats.get(address).copied().unwrap_or_default()
     }
 
-    /// Address and weight of everything that is listed for a service.
+    /// Address and weight of each instance that is listed for a service.
     pub(crate) fn listed(&self, service: &str) -> Vec<(String, f64)> {
         let grouped = format!("DEFAULT_GROUP@@{service}");
         let mut state = self.state();

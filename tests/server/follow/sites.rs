@@ -37,7 +37,7 @@ const LISTED: &str =
 /// A site with a namespace, a config, and an instance of each kind.
 async fn first_site() -> Door {
     let ports = std::iter::repeat_with(ports::free);
-    // A follower looks for gRPC 1,000 ports above HTTP, as SDKs do.
+    // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
     site_at(pairs.next().expect("a pair of ports")).await
 }
@@ -78,7 +78,7 @@ async fn shop(at: SocketAddr) -> Vec<(u64, Option<String>)> {
     rows.collect()
 }
 
-/// Every way to change a config or a persistent instance of the namespace.
+/// Asserts that every way to change a config or a persistent instance of the namespace is rejected.
 async fn refuses_every_write(at: SocketAddr, grpc: SocketAddr, owner: &str) {
     let v3 = "namespaceId=dev&groupName=g&dataId=a";
     for (verb, target) in [
@@ -163,7 +163,7 @@ async fn a_second_site_has_read_only_copies() {
         let server = second.node(id).server();
         refuses_every_write(server.http_address(), server.grpc_address(), &owner).await;
     }
-    // Other namespaces are its own, and applications can register in all.
+    // Other namespaces remain writable, and applications can register in all namespaces.
     let own = "/nacos/v1/cs/configs?group=g&dataId=own&content=1";
     assert_eq!(ask(nodes[1], "POST", own).await.status, 200);
     assert_eq!(ask(nodes[1], "POST", &instance(2)).await.status, 200);
@@ -179,7 +179,7 @@ async fn a_second_site_has_read_only_copies() {
         },
     )
     .await;
-    // Nothing has come back, and the second site cannot be copied in turn.
+    // Nothing was synced back, and the second site cannot itself be a sync source.
     assert_eq!(shop(first.address()).await, [(1, None)]);
     let listed = first
         .get("/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9")
@@ -222,7 +222,7 @@ async fn what_was_here_before_is_not_lost() {
     request(&second, "POST", &format!("{CONFIG}=old&content=1")).await;
     let beta = "/nacos/v3/admin/cs/config?namespaceId=dev&groupName=g&dataId=a&content=beta&betaIps=10.9.9.9";
     request(&second, "POST", beta).await;
-    // Clients can use a namespace that nobody has created.
+    // Clients can use a namespace that was never created.
     let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
     request(&first, "POST", &format!("{elsewhere}&content=1")).await;
     until("it follows", async || {

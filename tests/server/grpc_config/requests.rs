@@ -49,7 +49,7 @@ pub(crate) fn publish<'a>(data_id: &'a str, content: &'a str) -> ConfigPublishRe
     }
 }
 
-/// Data id, MD5 and tenant.
+/// Builds a listen request from tuples of Data ID, MD5 and tenant.
 pub(crate) fn batch<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchListenRequest<'a> {
     let contexts = keys.iter().map(|(data_id, md5, tenant)| ListenContext {
         data_id: (*data_id).into(),
@@ -64,7 +64,7 @@ pub(crate) fn batch<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchList
     }
 }
 
-/// Data id and tenant in a notification.
+/// Returns the Data ID and tenant of a notification.
 pub(crate) fn key_of(push: &Payload) -> (String, String) {
     let body = client::json(push);
     let text = |name: &str| body[name].as_str().expect("a text").to_owned();

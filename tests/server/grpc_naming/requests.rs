@@ -100,12 +100,12 @@ pub(crate) fn list(page: i32, size: i32) -> ServiceListRequest<'static> {
     }
 }
 
-/// Stamp of the service in an answer or a push.
+/// Timestamp of the service in a response or a push.
 pub(crate) fn stamp(body: &Value) -> i64 {
     body["serviceInfo"]["lastRefTime"].as_i64().expect("a stamp")
 }
 
-/// Ports of the instances in an answer or a push.
+/// Ports of the instances in a response or a push.
 pub(crate) fn ports(body: &Value) -> Vec<i64> {
     let hosts = body["serviceInfo"]["hosts"].as_array().expect("hosts");
     hosts

@@ -1,4 +1,4 @@
-//! Servers in this process, an HTTP client, and a link that can be cut.
+//! Test helpers: in-process servers, an HTTP client, and a network link that can be cut.
 
 use std::net::SocketAddr;
 
@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 pub(crate) const CONFIGS: &str = "/nacos/v1/cs/configs";
 pub(crate) const LISTENER: &str = "/nacos/v1/cs/configs/listener";
 
-/// A server with its own data folder.
+/// A server with its own data directory.
 pub(crate) struct Node {
     pub server: Server,
     _folder: TempDir,
@@ -115,7 +115,7 @@ impl Client {
         }
     }
 
-    /// Publishes a content in the group `g`.
+    /// Publishes a config in the group `g`.
     pub(crate) async fn publish(&self, namespace: &str, data_id: &str, content: &str) {
         let form = format!("tenant={namespace}&group=g&dataId={data_id}&content={content}");
         let answer = self.send("POST", CONFIGS, &form).await;
@@ -143,13 +143,13 @@ impl Client {
         decoded(&answer.body)
     }
 
-    /// Sends a long poll in a task.
+    /// Sends a long poll from a background task.
     pub(crate) fn poll_aside(&self, listening: &str) -> JoinHandle<String> {
         let (client, listening) = (self.clone(), listening.to_owned());
         tokio::spawn(async move { client.poll(&listening).await })
     }
 
-    /// Sends a poll that is answered at once.
+    /// Sends a poll that returns immediately.
     pub(crate) async fn peek(&self, listening: &str) -> Answer {
         let client = self
             .with("long-pulling-timeout", "30000")
@@ -173,7 +173,7 @@ pub(crate) fn entry(data_id: &str, content: &str) -> String {
     format!("{data_id}\u{2}g\u{2}{}\u{1}", md5(content))
 }
 
-/// The same with a namespace.
+/// Like `entry`, but with a namespace.
 pub(crate) fn entry_in(namespace: &str, data_id: &str, content: &str) -> String {
     format!("{data_id}\u{2}g\u{2}{}\u{2}{namespace}\u{1}", md5(content))
 }
@@ -186,7 +186,7 @@ fn md5(content: &str) -> String {
     }
 }
 
-/// Creates the form of a poll.
+/// Builds the form body of a poll.
 pub(crate) fn form(listening: &str) -> String {
     let listening = listening.replace('\u{1}', "%01").replace('\u{2}', "%02");
     format!("Listening-Configs={listening}")
@@ -198,7 +198,7 @@ fn decoded(body: &str) -> String {
     body.trim_end().replace("%02", "|").replace("%01", ";")
 }
 
-/// A link to a node that can be cut. Then no data passes, and existing connections are closed.
+/// A TCP proxy to a node that can be cut. While it is cut, no data passes, and existing connections are closed.
 pub(crate) struct Link {
     pub address: SocketAddr,
     state: watch::Sender<State>,

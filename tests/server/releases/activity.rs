@@ -1,4 +1,4 @@
-//! Who sees which changes, and how they are told.
+//! Which changes each user can see in the activity list, and how they are described.
 
 use serde_json::json;
 

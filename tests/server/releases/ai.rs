@@ -1,11 +1,11 @@
-//! The way back in the AI registry.
+//! Reverting changes in the AI registry.
 
 use serde_json::{Value, json};
 
 use super::{Site, ai_target};
 
 impl Site {
-    /// Returns the id of the release.
+    /// Changes the AI registry, and returns the release ID.
     pub(super) async fn change_ai(&self, token: &str, verb: &str, target: &str) -> Value {
         let (status, mut data) = self.send(token, verb, target, "").await;
         assert_eq!(status, 200, "{target}: {data}");
@@ -19,7 +19,7 @@ impl Site {
         found["pageItems"][0]["version"].clone()
     }
 
-    /// What an undo does to each thing.
+    /// Reverts a release, and returns the effect on each item.
     async fn undo(&self, token: &str, id: &Value) -> Vec<Value> {
         let (status, data) = self
             .try_release(token, &json!({"undo": {"releases": [id]}}))

@@ -1,5 +1,5 @@
-//! For random releases, rights and rules: a dry run answers what the real run answers, and neither a dry run nor a refused
-//! release changes anything.
+//! For random releases, permissions and approval rules: a dry run returns the same response as the real run, and
+//! neither a dry run nor a rejected release changes anything.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +67,7 @@ async fn everything(site: &Site) -> Vec<Value> {
     all
 }
 
-/// An answer without what only a real run can know: the ids of its release and its proposals.
+/// Strips the fields that only a real run can know from a response: the IDs of its release and its proposals.
 fn comparable((status, mut data): (u16, Value)) -> (u16, Value) {
     if let Some(data) = data.as_object_mut() {
         data.retain(|name, _| !["release", "proposal", "moreProposals", "isDryRun"].contains(&name.as_str()));
@@ -130,7 +130,7 @@ async fn a_dry_run_answers_what_the_real_run_answers() {
     site.door.close().await;
 }
 
-/// Verb and target of a change of the MCP server, the agent or the prompt `pay`.
+/// Returns the method and target of a random change to the MCP server, the agent or the prompt `pay`.
 fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
     let (namespace, version) = (pick(dice, &NAMESPACES), pick(dice, &["1.0.0", "1.0.1", "2.0.0"]));
     let (kind, text) = (
@@ -159,7 +159,7 @@ fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
     (verb, target + pick(dice, &routes))
 }
 
-/// The newest change, and all that the AI registry shows. Direct addresses are instances of services.
+/// Returns the newest change and the entire visible state of the AI registry. Direct addresses are service instances.
 async fn whole_registry(site: &Site) -> Vec<Value> {
     let mut all = Vec::new();
     for (path, query) in [
@@ -173,7 +173,7 @@ async fn whole_registry(site: &Site) -> Vec<Value> {
                 .await,
         );
     }
-    // This time is computed for each answer.
+    // This timestamp is computed for each response.
     for instance in all[3].as_array_mut().expect("instances") {
         instance["sinceMs"].take();
     }
@@ -209,7 +209,7 @@ async fn a_dry_run_in_the_ai_registry_answers_what_the_real_run_answers() {
             assert_eq!(whole_registry(&site).await, before, "{about}");
         }
         seen.insert((answer.0, answer.1["proposal"].is_u64()));
-        // A result may name the time.
+        // A result may contain a timestamp.
         let without_result = |(status, mut data): (u16, Value)| {
             data.as_object_mut().map(|data| data.remove("result"));
             comparable((status, data))

@@ -1,4 +1,4 @@
-//! Taking back a release.
+//! Reverting a release.
 
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ fn variant(name: &str, content: Option<&str>, address: &str) -> Value {
     with(change("prod", name, content), rule)
 }
 
-/// Makes a release with every kind of change. Returns its id, and what was there before it.
+/// Creates a release with every kind of change. Returns its ID and the previous state.
 async fn release_everything(site: &Site) -> (Value, Vec<Value>) {
     let attributes =
         json!({"type": "yaml", "desc": "ask the shop team", "configTags": "t", "appName": "shop"});

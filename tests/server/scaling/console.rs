@@ -1,4 +1,4 @@
-//! Queries and changes of the web console that concern what only one node knows. Every node answers them alike.
+//! Web console queries and changes that involve node-local state. Every node gives the same response.
 
 use proto::nacos::naming::SubscribeServiceRequest;
 use rnacos::server::Tuning;
@@ -9,7 +9,7 @@ use super::writers::call;
 use support::cluster::Cluster;
 use support::wait::until;
 
-/// Beats of this instance are late after a second, and it is removed after eight.
+/// The heartbeats of this instance time out after one second, and it is removed after eight.
 const DIES_SOON: &str = "metadata=preserved.heart.beat.interval%3D500%2Cpreserved.heart.beat.timeout%3D1000%2C\
                          preserved.ip.delete.timeout%3D8000";
 

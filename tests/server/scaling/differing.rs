@@ -1,5 +1,5 @@
-//! A node whose stored data was changed outside the server. All nodes must detect this and report what to do, and
-//! that must work.
+//! A node whose stored data was changed outside the server. All nodes must detect the divergence and report how to fix
+//! it, and that fix must work.
 
 use std::path::Path;
 
@@ -28,7 +28,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Applies the log of a stopped node except for one publish, which counts as applied.
+/// Applies the log of a stopped node, but skips one publish while marking it as applied.
 fn apply_without_one(folder: &Path) {
     let opened = Folder::open(folder)
         .expect("a folder")
@@ -57,7 +57,7 @@ fn apply_without_one(folder: &Path) {
     opened.tables.sync().expect("syncs");
 }
 
-/// Repeats a query until it returns this answer.
+/// Polls the cluster status until it satisfies `is_it`.
 async fn view_where(cluster: &Cluster, what: &str, is_it: impl Fn(&View) -> bool) -> View {
     until(what, async || {
         let view = cluster.view().await;
@@ -86,7 +86,7 @@ async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
     cluster.add(stopped.try_start().await.expect("it starts"));
     cluster.settle().await;
     let stopped = cluster.take(3).halt().await;
-    // The state is restored to an earlier one, as after a crash. The missing rows are applied again from the log.
+    // The state is rolled back to an earlier one, as after a crash. The missing rows are reapplied from the log.
     std::fs::remove_dir_all(&state).expect("removes");
     std::fs::rename(&aside, &state).expect("renames");
     apply_without_one(stopped.folder());

@@ -21,7 +21,7 @@ async fn register(address: SocketAddr, ip: &str) {
     }
 }
 
-/// Addresses of a service's instances; `None` while the node answers that it does not know yet.
+/// Addresses of a service's instances; `None` while the node responds that it is not ready.
 async fn ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
     let (status, body) = call(
         address,
@@ -126,8 +126,8 @@ async fn taken(address: SocketAddr) -> (Client, Duration) {
     (client, begun.elapsed())
 }
 
-/// The registry works without a majority. A node that starts and finds none accepts clients at once. It must not
-/// answer queries for configs in a way that means "deleted".
+/// The registry works without a majority. A node that starts without one accepts clients immediately. It must not
+/// respond to config queries in a way that means "deleted".
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_starts_without_a_majority_takes_clients_at_once() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;

@@ -1,4 +1,4 @@
-//! Queries that any node answers for the whole cluster: subscribers of a service, listeners of a config, data of a
+//! Queries that any node serves for the whole cluster: subscribers of a service, listeners of a config, data of a
 //! client, and the distribution of clients over the nodes.
 
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use support::cluster::Cluster;
 use support::grpc_client::{Client, Stream, json as body_of, setup};
 use support::wait::until;
 
-/// Waits until the registry of a new node answers. It returns 503 until it has all records.
+/// Waits until the registry of a new node responds. It returns 503 until it has all records.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
     becomes_ready(address).await;
     let (status, body) = call(address, "GET", target, "").await;
@@ -22,7 +22,7 @@ pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
     serde_json::from_str(&body).expect("JSON")
 }
 
-/// Repeats a query until the answer is as expected.
+/// Polls until the response satisfies `is_right`.
 pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn(&Value) -> bool) -> Value {
     until(&format!("{target} at {address}"), async || {
         let answer = get(address, target).await;
@@ -35,7 +35,7 @@ pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn
     .await
 }
 
-/// A client of one node with an address of its own.
+/// Connects a client with its own IP address to one node.
 pub(super) async fn connected(cluster: &Cluster, node: u64, ip: &str) -> (Client, Stream) {
     let address = cluster.node(node).server().grpc_address();
     Client::introduced(address, &setup(), ip).await
@@ -132,7 +132,7 @@ async fn any_node_tells_who_listens_to_what() {
     cluster.stop().await;
 }
 
-/// The answer names a node that did not reply, and lacks its data.
+/// The response lists a node that did not reply, and omits its data.
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
@@ -160,7 +160,7 @@ async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
     let expected: Vec<_> = http.iter().map(|address| json!(address.to_string())).collect();
     assert_eq!(addresses, expected);
 
-    // Ten clients are on one node. All above three, a tenth more than the average, are asked to move to nodes without
+    // Ten clients are on one node. Those beyond three (the average plus 10%) are asked to move to nodes without
     // clients.
     let done = call(http[0], "GET", "/v2/core/loader/smartReloadCluster", "").await;
     assert_eq!(done, (200, "Ok".to_owned()));
@@ -191,9 +191,9 @@ async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
     cluster.stop().await;
 }
 
-/// An operator examines why an application at 10.1.2.1 does not see a change. Any node can be asked. The node to
-/// which the client is connected asks the client, and its reply is returned. Clients at other addresses are not
-/// asked, and clients that do not reply are left out.
+/// An operator investigates why an application at 10.1.2.1 does not see a change, and can query any node. The node to
+/// which the client is connected queries the client, and its reply is returned. Clients at other addresses are not
+/// queried, and clients that do not reply are omitted.
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_tells_what_clients_hold() {
     let cluster = Cluster::of(3, Tuning::default()).await;
@@ -239,8 +239,8 @@ async fn any_node_tells_what_clients_hold() {
     cluster.stop().await;
 }
 
-/// A switch that is changed on any node takes effect on all, and remains after a restart. If it was changed for a
-/// single node only, it ends with that node.
+/// A switch that is changed on any node takes effect on all, and survives a restart. If it was changed for a single
+/// node only, it is lost when that node stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_are_turned_on_all_nodes_or_on_one() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;

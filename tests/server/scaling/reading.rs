@@ -1,4 +1,4 @@
-//! Reads on a node that has lost the others.
+//! Reads on a node that has lost contact with the others.
 
 use rnacos::server::Tuning;
 

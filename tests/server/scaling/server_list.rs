@@ -1,4 +1,4 @@
-//! The list of servers follows the membership, whichever nodes are running.
+//! The server list reflects the membership, regardless of which nodes are running.
 
 use cli::cluster::ClusterAction;
 use support::cluster::{Cluster, Node, Running};

@@ -1,5 +1,5 @@
 //! A node that has not caught up must not report that a config or service does not exist. Clients would delete their
-//! own copies of configs and forget their providers.
+//! cached configs and forget their providers.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ use super::writers::call;
 use support::cluster::{Cluster, Node};
 use support::wait::{until, within};
 
-/// Number of configs. It is so large that a node needs some time to apply them.
+/// Number of configs. Large enough that a node needs some time to apply them.
 const CONFIGS: usize = 200;
 const CONTENT_BYTES: usize = 20_000;
 
@@ -29,7 +29,7 @@ async fn write(address: SocketAddr, name: &str) {
     assert_eq!(call(address, "POST", &target, "").await, (200, "ok".to_owned()));
 }
 
-/// Queries a starting node until it has all data. Until then it must answer that it does not know.
+/// Queries a starting node until it has all data. Until then it must respond that it is not ready.
 async fn never_says_that_it_is_not_there(address: SocketAddr, name: &str) {
     let config = format!("/v1/cs/configs?dataId={name}-{}&group=g", CONFIGS - 1);
     let list = format!("/v1/ns/instance/list?serviceName={name}");
@@ -52,7 +52,7 @@ async fn never_says_that_it_is_not_there(address: SocketAddr, name: &str) {
     until("it is ready", async || readiness(address, "x").await == 200).await;
 }
 
-/// Status that a program with this name gets.
+/// Returns the readiness status for a client with this user agent.
 async fn readiness(address: SocketAddr, program: &str) -> u16 {
     let mut socket = TcpStream::connect(address).await.expect("a connection");
     let request = format!(
@@ -67,7 +67,7 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
     status.parse().expect("a number")
 }
 
-/// Kubernetes sends clients only to pods that are ready, so its probes must not wait for clients that come back.
+/// Kubernetes routes clients only to ready pods, so its probes must not wait for clients to reconnect.
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_restart_of_all_nodes_readiness_waits_for_the_registry() {
     let mut cluster = Cluster::of(2, Tuning::default()).await;
@@ -131,7 +131,7 @@ async fn without_a_leader_a_node_tells_what_it_has_and_of_nothing_that_it_is_not
     let alone = last.try_start().await.expect("it starts again");
     let http = alone.server().http_address();
     let known = "/v1/cs/configs?dataId=before-0&group=g";
-    // The node waits for a leader before it answers this.
+    // The node waits for a leader before it responds to this request.
     until("it gives up waiting", async || {
         call(http, "GET", known, "").await.0 == 200
     })

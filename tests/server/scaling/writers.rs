@@ -17,7 +17,7 @@ enum Said {
     Done,
     /// Status 503, or no connection: the write must not exist.
     NotDone,
-    /// Status 504, or no answer: the write may exist.
+    /// Status 504, or no response: the write may exist.
     Unknown,
 }
 
@@ -55,7 +55,7 @@ impl Writers {
         *self.shared.addresses.lock().expect("no writer panics") = addresses;
     }
 
-    /// Waits until each writer has this number of further acknowledged writes.
+    /// Waits until each writer has this many additional acknowledged writes.
     pub(crate) async fn progress(&self, writes: usize) {
         for done in &self.done {
             let mut done = done.clone();

@@ -1,4 +1,4 @@
-//! A server that requires logins everywhere, and its users.
+//! A test server that requires authentication everywhere, and its users.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::wait::until;
 
 pub const PASSWORD: &str = "correct horse";
 
-/// Starts a server that requires logins for all routes and has an administrator.
+/// Starts a server that requires authentication for all routes and has an administrator.
 pub async fn guarded() -> Door {
     guarded_in(Arc::new(tempfile::tempdir().expect("a folder"))).await
 }
@@ -72,7 +72,7 @@ pub async fn user(door: &Door, admin: &str, name: &str, resource: &str, action: 
     token(door, name).await
 }
 
-/// Compares the table with the file in `tests/fixtures`. `REWRITE=1` updates the file.
+/// Asserts that the table matches the file in `tests/fixtures`. `REWRITE=1` updates the file.
 pub fn is_reviewed(name: &str, table: &str) {
     let file = format!("{}/../fixtures/{name}", env!("CARGO_MANIFEST_DIR"));
     if std::env::var_os("REWRITE").is_some() {

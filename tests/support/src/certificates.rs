@@ -1,4 +1,4 @@
-//! Certificates made by tests.
+//! Generates certificates for tests.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use rcgen::{
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
-/// An authority that signs certificates.
+/// A certificate authority.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: Certificate,
@@ -26,7 +26,7 @@ impl Authority {
         Authority { issuer, certificate }
     }
 
-    /// Writes its certificate to a file.
+    /// Writes the CA certificate to a file.
     pub fn write(&self, folder: &Path) -> String {
         let file = folder.join("authority.pem");
         std::fs::write(&file, self.certificate.pem()).expect("a file");
@@ -34,13 +34,13 @@ impl Authority {
     }
 }
 
-/// What a certificate is for, who has signed it, and when it ends.
+/// The purpose, issuer and expiry of a certificate to generate.
 #[derive(Clone, Copy, Default)]
 pub struct Order<'a> {
-    /// `None`: it signs itself.
+    /// The issuer; `None` for a self-signed certificate.
     pub by: Option<&'a Authority>,
     pub for_servers_only: bool,
-    /// Days from today to its end; it began 100 days before. `None`: it is valid for a long time.
+    /// Days from today until expiry; the validity starts 100 days before that. `None` for a long-lived certificate.
     pub ends_in_days: Option<i64>,
 }
 
@@ -59,7 +59,7 @@ impl Files {
         }
     }
 
-    /// Makes a new certificate and writes both files.
+    /// Generates a new certificate and writes both files.
     pub fn renew(&self, name: &str, order: Order<'_>) {
         self.renew_for(name, &["localhost", "127.0.0.1"], order);
     }
@@ -72,7 +72,7 @@ impl Files {
         std::fs::write(&self.key, key.serialize_pem()).expect("a file");
     }
 
-    /// Replaces the certificate by one that does not fit the key.
+    /// Replaces the certificate with one that does not match the key.
     pub fn spoil(&self) {
         let other = KeyPair::generate().expect("a key");
         let certificate = make(("other", &["localhost"]), &other, Order::default());

@@ -1,4 +1,4 @@
-//! Servers in this process, each with its own folder and ports, and the command `rnacos cluster`.
+//! In-process servers, each with its own data directory and ports, and the `rnacos cluster` command.
 
 use crate::ports;
 use crate::wait::{PATIENCE, within};
@@ -14,7 +14,7 @@ use raft::{Index, NodeId};
 use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;
 
-/// Limits with which the log is cut after some hundred small writes.
+/// Tuning with which the log is compacted after a few hundred small writes.
 pub fn small() -> Tuning {
     Tuning {
         raft: raft::Config {
@@ -28,7 +28,7 @@ pub fn small() -> Tuning {
     }
 }
 
-/// A node that is not running: its folder and its parameters.
+/// A node that is not running: its data directory and its parameters.
 pub struct Node {
     id: u64,
     folder: Arc<TempDir>,
@@ -38,9 +38,9 @@ pub struct Node {
     /// A wrong port in RNACOS_RAFT_NODE_ADDR.
     pub wrong_port: Option<u16>,
     tuning: Tuning,
-    /// RNACOS_FEATURE_LEVEL_MAX
+    /// The node's `RNACOS_FEATURE_LEVEL_MAX`.
     pub held: Option<u32>,
-    /// Its `RNACOS_CLIENT_ADDR`.
+    /// The node's `RNACOS_CLIENT_ADDR`.
     pub client_address: Option<&'static str>,
     last: Index,
 }
@@ -70,7 +70,7 @@ impl Node {
         self
     }
 
-    /// Starts on another port, so with a new address.
+    /// Makes the node start on another port, and therefore with a new address.
     pub fn anywhere(mut self) -> Node {
         self.port = ports::free();
         self
@@ -148,7 +148,7 @@ impl Running {
         self.server.grpc_address().to_string()
     }
 
-    /// Stops the node and deletes its folder.
+    /// Stops the node and deletes its data directory.
     pub async fn stop(self) {
         drop(self.halt().await);
     }
@@ -161,12 +161,12 @@ impl Running {
             "node {} did not stop in order",
             self.node.id
         );
-        // This is the final status. Before the end further entries can arrive from the leader.
+        // Read the final status. Until shutdown, more entries can arrive from the leader.
         let last = core.status().raft.last;
         Node { last, ..self.node }
     }
 
-    /// Waits until the status fulfils a condition.
+    /// Waits until the status satisfies a condition.
     pub async fn wait(&self, what: &str, is_it: impl Fn(&NodeStatus) -> bool) -> Arc<NodeStatus> {
         let mut changes = self.server.consensus().status_changes();
         let found = tokio::time::timeout(PATIENCE, changes.wait_for(|status| is_it(status))).await;
@@ -188,7 +188,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a cluster of `count` voters with the ids from 1.
+    /// Starts a cluster of `count` voters with IDs starting at 1.
     pub async fn of(count: u64, tuning: Tuning) -> Cluster {
         let founder = Node::fresh(1).tuned(tuning).try_start().await.expect("a founder");
         let mut cluster = Cluster {
@@ -242,7 +242,7 @@ impl Cluster {
         }
     }
 
-    /// Id of the leader. Waits until there is one among the running nodes.
+    /// Returns the leader's ID. Waits until there is a leader among the running nodes.
     pub async fn leader(&self) -> u64 {
         let status = self.nodes[0]
             .wait("hear of a leader", |status| {

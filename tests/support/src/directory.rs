@@ -1,4 +1,4 @@
-//! An LDAP directory for tests. It knows binds and searches with the usual filters, counts them, and accepts a login
+//! A mock LDAP directory. It supports binds and searches with the common filters, counts them, and accepts a bind
 //! without a password for any name, as many directories do.
 
 use std::collections::BTreeSet;
@@ -14,10 +14,10 @@ pub const BASE: &str = "dc=example,dc=com";
 pub const ACCOUNT: &str = "cn=rnacos,dc=example,dc=com";
 pub const PASSWORD: &str = "secret of rnacos";
 
-/// An entry with this password answers each bind with the code 80, as if the service that checks it were away.
+/// Every bind to an entry with this password fails with result code 80, as if the password backend were unavailable.
 pub const BROKEN: &str = "{SASL}";
 
-/// An entry: its name, its password, and its attributes.
+/// An LDAP entry: its DN, password and attributes.
 #[derive(Clone, Debug)]
 pub struct MockEntry {
     pub dn: String,
@@ -51,7 +51,7 @@ struct Shared {
     searches: AtomicUsize,
     under_way: AtomicUsize,
     under_way_max: AtomicUsize,
-    /// Takes requests and answers none.
+    /// Whether the directory accepts requests without ever responding.
     hangs: AtomicBool,
 }
 
@@ -64,7 +64,7 @@ pub struct MockDirectory {
 }
 
 impl MockDirectory {
-    /// Starts a directory with the account of the server and these entries.
+    /// Starts a directory with the server's bind account and these entries.
     pub async fn with(entries: &[MockEntry]) -> MockDirectory {
         MockDirectory::at("127.0.0.1:0".parse().expect("an address"), entries).await
     }
@@ -97,7 +97,7 @@ impl MockDirectory {
         }
     }
 
-    /// Ends all connections, and gives the port back.
+    /// Closes all connections and releases the port.
     pub async fn stop(mut self) -> SocketAddr {
         self.connections.shutdown().await;
         self.address
@@ -116,7 +116,7 @@ impl MockDirectory {
         (self.shared.binds.load(SeqCst), self.shared.searches.load(SeqCst))
     }
 
-    /// The highest number of connections at the same time.
+    /// The peak number of concurrent connections.
     pub fn under_way_max(&self) -> usize {
         self.shared.under_way_max.load(SeqCst)
     }
@@ -203,7 +203,7 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
         .iter()
         .map(|entry| encode_entry(entry, &wanted))
         .collect();
-    // The entries above those of the test are implied.
+    // Ancestors of the test's entries exist implicitly.
     let has_base = entries
         .iter()
         .any(|entry| entry.dn.to_lowercase().ends_with(&base));
@@ -245,9 +245,9 @@ fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -
             let fields = parts(content);
             is_value(&text(fields[0].1), &text(fields[1].1))
         }
-        // Any value.
+        // Presence filter: any value matches.
         0x87 => true,
-        // `memberOf:1.2.840.113556.1.4.1941:=…`: also through other groups.
+        // `memberOf:1.2.840.113556.1.4.1941:=…`: includes nested groups.
         0xa9 => {
             let fields = parts(content);
             let field = |wanted: u8| {
@@ -293,13 +293,13 @@ fn number(bytes: &[u8]) -> usize {
         .fold(0, |number, byte| number << 8 | usize::from(*byte))
 }
 
-/// An element of BER: kind, length, value.
+/// Encodes a BER element: tag, length, value.
 fn tlv(kind: u8, value: &[u8]) -> Vec<u8> {
     let length = u32::try_from(value.len()).expect("a short value").to_be_bytes();
     [&[kind, 0x84][..], &length, value].concat()
 }
 
-/// Kind and value of the first element, and the bytes after it. `None` if it is not complete.
+/// Returns the tag and value of the first BER element, and the remaining bytes. `None` if it is incomplete.
 fn part(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (kind, first) = (*bytes.first()?, *bytes.get(1)?);
     let (begin, length) = match first {

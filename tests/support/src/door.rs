@@ -1,4 +1,4 @@
-//! A server, and raw HTTP requests to it.
+//! An in-process test server, and raw HTTP requests to it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A server with its own data folder, and functions to send requests to it.
+/// A server with its own data directory, and functions to send requests to it.
 pub struct Door {
     server: Server,
     _folder: Arc<TempDir>,
 }
 
-/// A parsed answer.
+/// A parsed HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: u16,
@@ -35,8 +35,8 @@ impl Answer {
 }
 
 impl Door {
-    /// Starts a server, and waits until it answers everything. A new node answers queries of the registry only after it
-    /// has asked the other nodes.
+    /// Starts a server, and waits until it serves all requests. A new node serves registry queries only after it has
+    /// queried the other nodes.
     pub async fn open(settings: &[(&str, &str)]) -> Door {
         let door = Door::start(settings).await;
         door.until_ready().await;
@@ -62,8 +62,8 @@ impl Door {
         .await;
     }
 
-    /// Waits for a feature level, which a new server reaches some ms after it is ready. Where metrics need a login,
-    /// the tests of the door wait for what they need.
+    /// Waits for a feature level, which a new server reaches a few milliseconds after it is ready. If metrics require
+    /// authentication, this does not wait, and the test must wait for the features that it needs.
     pub async fn until_at_level(&self, level: &str) {
         let line = format!("rnacos_feature_level {level}\n");
         until(&line, async || {
@@ -73,7 +73,7 @@ impl Door {
         .await;
     }
 
-    /// Starts a server with a folder that outlives it.
+    /// Starts a server with a data directory that outlives it.
     pub async fn open_in(folder: Arc<TempDir>, settings: &[(&str, &str)]) -> Door {
         let dir = folder.path().display().to_string();
         let base = [
@@ -94,7 +94,7 @@ impl Door {
         }
     }
 
-    /// Uses a server that the test has started itself.
+    /// Wraps a server that the test has started itself.
     pub fn of(server: Server, folder: Arc<TempDir>) -> Door {
         Door {
             server,
@@ -115,10 +115,10 @@ impl Door {
         self.server.consensus().applied().0
     }
 
-    /// Sends bytes on a new connection, and reads the first answer.
+    /// Sends bytes on a new connection, and reads the first response.
     pub async fn raw(&self, request: impl AsRef<[u8]>) -> Answer {
         let mut socket = TcpStream::connect(self.address()).await.expect("a connection");
-        // The server may answer and close the connection before it has received everything.
+        // The server may respond and close the connection before it has received the entire request.
         drop(within("the request is read", socket.write_all(request.as_ref())).await);
         read_answer(&mut socket).await
     }
@@ -184,7 +184,7 @@ fn parse(bytes: &[u8]) -> Option<Answer> {
     Some(answer)
 }
 
-/// Decodes a body in chunks; `None` until all of it has arrived.
+/// Decodes a chunked body; `None` until all of it has arrived.
 fn chunked(mut rest: &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {

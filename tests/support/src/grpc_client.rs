@@ -1,6 +1,6 @@
-//! A small Nacos client on plain HTTP/2 for tests. It can do everything that SDKs do, but in any order and with any
-//! mistakes. It is used by the tests in `src/grpc` (in memory and virtual time) and by tests that start a whole
-//! server (over sockets).
+//! A minimal Nacos test client on plain HTTP/2. It can do everything that SDKs do, but in any order and with deliberate
+//! protocol errors. It is used by the tests in `src/grpc` (in memory and virtual time) and by tests that start a
+//! complete server (over sockets).
 
 use std::future::poll_fn;
 
@@ -28,7 +28,7 @@ pub struct Client {
 /// Outcome of a unary call.
 #[derive(Debug)]
 pub enum Outcome {
-    /// An answer with the gRPC status OK.
+    /// A response with the gRPC status OK.
     Answer(Payload),
     /// Another gRPC status with its message.
     Status(String, String),
@@ -44,7 +44,7 @@ impl Outcome {
         }
     }
 
-    /// `resultCode` and `errorCode` of the answer.
+    /// `resultCode` and `errorCode` of the response.
     pub fn codes(self) -> (i32, i32) {
         let payload = self.answer();
         let json = json(&payload);
@@ -96,8 +96,8 @@ impl Client {
         (client, stream, id)
     }
 
-    /// Like [`Client::registered`], with a chosen setup and address. If the node is still starting, the client tries
-    /// again, like SDKs.
+    /// Like [`Client::registered`], with the given setup request and address. Retries while the node is still starting,
+    /// as SDKs do.
     pub async fn introduced(
         address: std::net::SocketAddr,
         setup: &ConnectionSetupRequest<'_>,
@@ -115,7 +115,7 @@ impl Client {
         (client, stream)
     }
 
-    /// Sends a `ServerCheckRequest` and returns the id of the connection.
+    /// Sends a `ServerCheckRequest` and returns the connection ID.
     pub async fn check(&mut self) -> String {
         let answer = self.call(&ServerCheckRequest::default()).await.answer();
         assert_eq!(
@@ -137,12 +137,12 @@ impl Client {
         self.raw(nacos::request_frame(message, &[], "10.1.2.3")).await
     }
 
-    /// Sends a payload with any type and body.
+    /// Sends a payload with an arbitrary type and body.
     pub async fn call_as(&mut self, type_name: &str, body: &[u8]) -> Outcome {
         self.raw(frame_of(type_name, body)).await
     }
 
-    /// Sends any bytes as the body of a unary call.
+    /// Sends arbitrary bytes as the body of a unary call.
     pub async fn raw(&mut self, frame: Bytes) -> Outcome {
         self.raw_with(&[], frame).await
     }
@@ -269,7 +269,7 @@ impl Stream {
             }
             let Some(chunk) = self.body.data().await else {
                 let trailers = self.body.trailers().await?;
-                // The status must not be OK: the Python SDK connects again only after an error.
+                // The status must not be OK: the Python SDK reconnects only after an error.
                 assert_eq!(trailers.expect("trailers")["grpc-status"], "14");
                 return Ok(None);
             };
@@ -279,7 +279,7 @@ impl Stream {
         }
     }
 
-    /// Answers a push with any type of answer.
+    /// Acknowledges a push with an arbitrary response type.
     pub async fn acknowledge(&mut self, push: &Payload, type_name: &str, result_code: i32) {
         let id = json(push)["requestId"]
             .as_str()
@@ -303,7 +303,7 @@ pub fn setup() -> ConnectionSetupRequest<'static> {
     }
 }
 
-/// Encodes a payload with any type and body as a frame.
+/// Encodes a payload with an arbitrary type and body as a frame.
 pub fn frame_of(type_name: &str, body: &[u8]) -> Bytes {
     fn field(tag: u8, bytes: &[u8]) -> Vec<u8> {
         let mut out = vec![tag];
@@ -321,7 +321,7 @@ pub fn frame_of(type_name: &str, body: &[u8]) -> Bytes {
     framed(&[metadata, body].concat(), false)
 }
 
-/// Encodes any bytes as one gRPC message.
+/// Encodes arbitrary bytes as one gRPC message.
 pub fn framed(message: &[u8], compressed: bool) -> Bytes {
     let mut frame = Vec::with_capacity(PREFIX_BYTES + message.len());
     frame.push(u8::from(compressed));

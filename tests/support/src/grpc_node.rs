@@ -1,4 +1,4 @@
-//! A server and clients that act like SDKs, for tests that start a whole server.
+//! A server and clients that act like SDKs, for tests that start a complete server.
 
 use engine::settings::Settings;
 use proto::nacos::remote::ConnectionSetupRequest;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::grpc_client::{self as client, Stream};
 use crate::wait::within;
 
-/// A server with its own data folder.
+/// A server with its own data directory.
 pub struct Node {
     server: Server,
     _folder: TempDir,
@@ -78,7 +78,7 @@ impl Client {
     }
 }
 
-/// An answer as it was received.
+/// A response as it was received.
 #[derive(Debug)]
 pub struct Answer {
     pub type_name: String,
@@ -104,7 +104,7 @@ impl Client {
         Answer::of(&self.client.raw(frame).await.answer())
     }
 
-    /// Sends a request with any body.
+    /// Sends a request with an arbitrary body.
     pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> Answer {
         Answer::of(&self.client.call_as(type_name, body).await.answer())
     }
@@ -122,7 +122,7 @@ impl Client {
                 if push.type_name() != "ClientDetectionRequest" {
                     return Some(push);
                 }
-                // The server checks whether a silent client lives, which a slow test must not take for its push.
+                // The server probes idle clients for liveness. A slow test must not mistake the probe for its push.
                 self.acknowledge(&push, "ClientDetectionResponse").await;
             }
         };

@@ -1,13 +1,13 @@
-//! What the tests share: servers, clients, mocks and the way to wait.
+//! Shared test support: servers, clients, mocks and wait helpers.
 //!
 //! | A test needs | Module |
 //! |---|---|
-//! | a server in its own process, and HTTP requests | [`door`]; with logins, [`accounts`] |
+//! | an in-process server, and HTTP requests | [`door`]; with authentication, [`accounts`] |
 //! | clients that act like SDKs over gRPC | [`grpc_node`]; single frames, [`grpc_client`] |
-//! | a cluster in its own process | [`cluster`] |
-//! | the program `rnacos` as a child process: a server or a command | [`process`] |
+//! | an in-process cluster | [`cluster`] |
+//! | the `rnacos` binary as a child process: a server or a command | [`process`] |
 //! | an LDAP directory or an identity provider | [`directory`], [`provider`] |
-//! | to wait for something | [`wait`] |
+//! | to wait for a condition | [`wait`] |
 
 #![expect(missing_docs, reason = "only tests use this crate, and most names say all")]
 

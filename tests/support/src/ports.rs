@@ -3,16 +3,16 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// The range lies below 32768, where the ports of outgoing connections begin. One of these could otherwise take the port
-/// of a server that is stopped for a moment.
+/// Start of the port range, which is below the ephemeral ports (32768 and up). An outgoing connection could otherwise
+/// take the port of a briefly stopped server.
 const FIRST: u16 = 20_000;
 const COUNT: u16 = 12_000;
 
 /// Number of ports that were tried in this process.
 static TRIED: AtomicU16 = AtomicU16::new(0);
 
-/// Returns a free port, and never the same one twice. The first one depends on the process, so that tests that run side
-/// by side rarely meet.
+/// Returns a free port, never the same one twice. The first one depends on the process, so that parallel test processes
+/// rarely collide.
 pub fn free() -> u16 {
     let skip = std::process::id().wrapping_mul(37) % u32::from(COUNT);
     let skip = u16::try_from(skip).expect("less than the count");

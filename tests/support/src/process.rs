@@ -1,4 +1,4 @@
-//! Data folders of released versions, a server process that is started with an env file, and HTTP requests to it.
+//! Data directories of released versions, a server process that is started with an env file, and HTTP requests to it.
 
 use crate::ports;
 use crate::wait::{PATIENCE, until_blocking};
@@ -13,10 +13,10 @@ use std::sync::mpsc;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-/// Folder with an archive for each released version.
+/// Directory with an archive for each released version.
 pub const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
 
-/// The folders of a released version: `one` and `three`.
+/// Unpacks the data directories of a released version: `one` and `three`.
 pub fn unpack(release: &str) -> TempDir {
     let folder = TempDir::new().expect("a folder");
     let packed = Path::new(FIXTURES).join(format!("{release}.tar.gz"));
@@ -26,9 +26,9 @@ pub fn unpack(release: &str) -> TempDir {
     folder
 }
 
-/// The program `rnacos` that was built with the running test.
+/// Path of the `rnacos` binary that was built with the running test.
 pub fn program() -> PathBuf {
-    // Only Cargo sets the variable. A test program that is started by hand lies in `deps`, beside `rnacos`.
+    // Only Cargo sets the variable. A test binary that is run manually is in `deps`, which is next to `rnacos`.
     let beside = || {
         std::env::current_exe()
             .expect("a path")
@@ -37,14 +37,14 @@ pub fn program() -> PathBuf {
     std::env::var_os("CARGO_BIN_EXE_rnacos").map_or_else(beside, PathBuf::from)
 }
 
-/// Runs a command without input, and returns what it has printed. See [`output_of`] for the time limit.
+/// Runs a command without input, and returns its output. See [`output_of`] for the timeout.
 #[track_caller]
 pub fn output(command: &mut Command) -> Output {
     let command = command.stdin(Stdio::null()).stdout(Stdio::piped());
     output_of(command.stderr(Stdio::piped()).spawn().expect("it starts"))
 }
 
-/// Waits until a process ends. If that takes longer than [`PATIENCE`], it is killed and the test fails.
+/// Waits until a process exits. If that takes longer than [`PATIENCE`], it is killed and the test fails.
 #[track_caller]
 pub fn output_of(process: Child) -> Output {
     let id = Pid::from_child(&process);
@@ -71,7 +71,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The value of a header. Its name is in lower case.
+    /// Returns the value of a header. `name` must be lowercase.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.head.lines().find_map(|line| {
             let (found, value) = line.split_once(": ")?;
@@ -81,7 +81,7 @@ impl Answer {
 }
 
 impl Node {
-    /// Starts `rnacos -e ENV_FILE` in this folder.
+    /// Starts `rnacos -e ENV_FILE` in this directory.
     pub fn start(folder: &Path, env_file: &str, http: u16) -> Node {
         let mut command = Command::new(program());
         // Settings of this machine must not influence the server, and its log must not go to the terminal.
@@ -103,7 +103,7 @@ impl Node {
         }
     }
 
-    /// Starts a server with an empty folder on a free port.
+    /// Starts a server with an empty data directory on a free port.
     pub fn fresh(folder: &Path) -> Node {
         let http = ports::free();
         let settings = format!(
@@ -129,7 +129,7 @@ impl Node {
         self.ask_as("", method, target)
     }
 
-    /// Like [`Node::ask`], with a token of a user or program. An empty one is not sent.
+    /// Like [`Node::ask`], with a user token or an API token. An empty token is not sent.
     pub fn ask_as(&self, token: &str, method: &str, target: &str) -> Answer {
         self.try_ask(token, method, target)
             .unwrap_or_else(|| panic!("{method} {target}: no answer"))
@@ -167,7 +167,7 @@ impl Node {
         kill_process(Pid::from_child(&self.process), Signal::KILL).expect("it runs");
     }
 
-    /// Sends SIGTERM. The server must end without an error.
+    /// Sends SIGTERM. The server must exit successfully.
     pub fn stop(mut self) {
         kill_process(Pid::from_child(&self.process), Signal::TERM).expect("it runs");
         let status = until_blocking("the server ends", || self.process.try_wait().expect("a status"));
@@ -177,13 +177,14 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // The process has already ended, unless the test failed.
+        // The process has already exited, unless the test failed.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// The ports are part of the stored folders. Another run of this test may still be using them.
+/// Waits until a port is free. The ports are fixed by the stored data directories, and another run of this test may
+/// still be using them.
 pub fn wait_for_port(port: u16) {
     until_blocking(&format!("port {port} is free"), || {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port))

@@ -1,4 +1,4 @@
-//! An identity provider for tests. It signs with Ed25519, and knows one user and one program at a time.
+//! A mock OIDC identity provider. It signs with Ed25519, and has one user and one application at a time.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,18 +18,18 @@ use tokio::task::JoinSet;
 pub const CLIENT: &str = "rnacos";
 pub const SECRET: &str = "secret of rnacos";
 
-/// Where the provider sends people back.
+/// The redirect URL after a login.
 pub const CALLBACK: &str = "http://nacos.example.com/v3/auth/oidc/callback";
 
-/// What the provider does with requests.
+/// How the provider handles requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mood {
-    /// It answers.
+    /// Responds normally.
     #[default]
     Well,
-    /// It takes requests and answers none.
+    /// Accepts requests and never responds.
     Hangs,
-    /// It answers with 10 MB.
+    /// Responds with a 10 MB body.
     Floods,
 }
 
@@ -39,9 +39,9 @@ struct Shared {
     key: Mutex<(String, KeyPair)>,
     /// Claims of the ID token.
     claims: Mutex<Value>,
-    /// Answer of the user info.
+    /// Response of the UserInfo endpoint.
     info: Mutex<Value>,
-    /// Answers that replace the usual ones, by path.
+    /// Response overrides, by path.
     replaced: Mutex<HashMap<String, (u16, Value)>>,
     mood: Mutex<Mood>,
     /// Nonce, challenge and redirect URL by code.
@@ -98,7 +98,7 @@ impl MockProvider {
         self.connections.shutdown().await;
     }
 
-    /// Sets claims of the ID token beside the necessary ones, which it may replace.
+    /// Sets ID token claims in addition to the required ones, which they may override.
     pub fn tell(&self, claims: Value) {
         *self.shared.claims.lock().unwrap() = claims;
     }
@@ -107,7 +107,7 @@ impl MockProvider {
         *self.shared.info.lock().unwrap() = info;
     }
 
-    /// Gives this answer at a path from now on.
+    /// Overrides the response for a path from now on.
     pub fn answer_at(&self, path: &str, status: u16, body: Value) {
         self.shared
             .replaced
@@ -133,7 +133,7 @@ impl MockProvider {
         self.shared.key.lock().unwrap().1.public_key_raw().to_vec()
     }
 
-    /// Somebody logs in on the page with this address. Returns the parameters with which he is sent back.
+    /// Simulates a user logging in at this authorization URL. Returns the parameters of the redirect.
     pub fn log_in(&self, url: &str) -> HashMap<String, String> {
         let (page, query) = url.split_once('?').expect("parameters");
         assert_eq!(page, format!("{}/authorize", self.issuer()));
@@ -155,8 +155,8 @@ impl MockProvider {
         back.map(|(name, value)| (name.to_owned(), value)).into()
     }
 
-    /// An access token for a program, with these claims beside the necessary ones, which they may replace.
-    /// It names a person only if they have `sub`.
+    /// Returns an access token for an application, with these claims in addition to the required ones, which they may
+    /// override. It identifies a user only if they include `sub`.
     pub fn token(&self, mut claims: Value) -> String {
         if claims.get("sub").is_none() {
             claims["sub"] = Value::Null;
@@ -166,7 +166,7 @@ impl MockProvider {
 }
 
 impl Shared {
-    /// Claims that every token needs, and these.
+    /// Merges the claims that every token needs with `more`.
     fn whole(&self, more: Value) -> Value {
         let now_s = now_s();
         let mut claims =
@@ -245,7 +245,7 @@ impl Shared {
     }
 }
 
-/// A token with any header and signature.
+/// Builds a token with an arbitrary header and signature.
 pub fn sign(header: &Value, claims: &Value, signature: impl Fn(&[u8]) -> Vec<u8>) -> String {
     let part = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
     let text = format!("{}.{}", part(header), part(claims));

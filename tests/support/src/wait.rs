@@ -1,11 +1,11 @@
-//! The way in which tests wait: for a state, never for a fixed time, and never without a limit.
+//! Wait helpers. Tests wait for a state, never for a fixed time, and always with a timeout.
 
 use std::time::{Duration, Instant};
 
-/// Time limit that only a bug exceeds, even on a busy machine.
+/// Timeout that expires only if there is a bug, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Pause between two checks of a state.
+/// Polling interval.
 const POLL: Duration = Duration::from_millis(20);
 
 /// Result of one check of a state: `true`, `Some` and `Ok` end the wait.
@@ -13,7 +13,7 @@ pub trait Check {
     /// What the wait returns.
     type Found;
 
-    /// The value that ends the wait, or what was seen instead.
+    /// Returns the value that ends the wait, or a description of what was observed instead.
     fn found(self) -> Result<Self::Found, String>;
 }
 
@@ -33,7 +33,7 @@ impl<T> Check for Option<T> {
     }
 }
 
-/// The failure of the test shows the last error.
+/// On timeout, the test failure shows the last error.
 impl<T, E: std::fmt::Debug> Check for Result<T, E> {
     type Found = T;
 
@@ -42,8 +42,8 @@ impl<T, E: std::fmt::Debug> Check for Result<T, E> {
     }
 }
 
-/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`], in real time also where the clock of the
-/// runtime is paused.
+/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`] in real time, even if the runtime's clock is
+/// paused.
 pub fn within<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut work = Box::pin(work);
     async move {
@@ -72,8 +72,8 @@ pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C
     }
 }
 
-/// Repeats `attempt` until its result is good or `limit` has passed, and returns the last result. For tests that collect
-/// their failures and go on.
+/// Retries `attempt` until its result is good or `limit` has elapsed, and returns the last result. For tests that
+/// collect their failures and continue.
 pub async fn at_most<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> T,

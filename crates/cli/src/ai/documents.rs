@@ -18,15 +18,15 @@ use domain::ai::{Object, mcp, text};
 use domain::model::{NamespaceId, validate};
 use engine::settings::Settings;
 
-/// A version of an MCP server or an agent in a file.
+/// A version of an MCP server or an agent, read from a file.
 struct Document {
     name: String,
     version: String,
-    /// The parameters of its release by their names.
+    /// Parameters of the release request, by name.
     parts: Object,
 }
 
-/// The server takes the addresses of a card from `supportedInterfaces`, so it would drop any other `url`.
+/// The server reads the addresses of an agent card from `supportedInterfaces`, so it would drop any other `url`.
 fn check_url(card: &Object) -> Result<(), Mistake> {
     let interfaces = domain::ai::list(card, "supportedInterfaces");
     match text(card, "url") {
@@ -98,7 +98,8 @@ impl Document {
         })
     }
 
-    /// Decides whether the version replaces `before` as the latest. What its file says counts, unless the user insists.
+    /// Decides whether this version replaces `before` as the latest. The value in the file applies, unless the user
+    /// overrides it.
     fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
         let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
         let by_rule = numbers.is_none_or(|(new, before)| new >= before);
@@ -115,7 +116,7 @@ impl Document {
     }
 }
 
-/// Releases a version. As with prompts and skills, clients get it unless they get a greater one.
+/// Releases a version. As with prompts and skills, it becomes the latest unless the current latest version is higher.
 pub(super) async fn put(
     kind: Kind,
     file: &Path,
@@ -156,7 +157,7 @@ pub(super) async fn put(
         _ => (Method::POST, "/mcp/version"),
     };
     let released = if kind == Kind::Mcp && route == Route::default() {
-        // Nacos adds a version to a known server only by the route of clients.
+        // Nacos can add a version to an existing MCP server only through the client API.
         params.push(("reason", &way.message));
         let sent = context.client.own(verb, "/v3/client/ai/mcp", &params).await;
         sent.map_err(|error| with_cure(error.into()))?;

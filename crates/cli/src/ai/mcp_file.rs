@@ -1,5 +1,5 @@
-//! Reads the file of `rnacos mcp put`. It has the parameters of Nacos, what `mcp get` prints, or is a `server.json` of
-//! the MCP Registry. The server stores any JSON object, so mistakes that would go unnoticed there are refused here.
+//! Parses the input file of `rnacos mcp put`: Nacos request parameters, the output of `mcp get`, or a `server.json` of
+//! the MCP Registry. The server stores any JSON object without validation, so mistakes are rejected here.
 
 use serde_json::{Value, json};
 
@@ -8,7 +8,7 @@ use domain::model::{NamespaceId, address};
 
 pub(super) const SERVER: &str = "serverSpecification";
 const ENDPOINT: &str = "endpointSpecification";
-/// Parameters beside [`SERVER`], by their names in a file.
+/// Request parameters other than [`SERVER`], by their field names in a file.
 const PARTS: [(&str, &str); 5] = [
     ("toolSpec", "toolSpecification"),
     ("toolSpecification", "toolSpecification"),
@@ -16,13 +16,13 @@ const PARTS: [(&str, &str); 5] = [
     ("resourceSpecification", "resourceSpecification"),
     (ENDPOINT, ENDPOINT),
 ];
-/// The protocols of Nacos.
+/// Protocols that Nacos supports.
 const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "https", "dubbo"];
 
-/// A mistake in a file.
+/// A validation error in an input file.
 #[derive(Debug)]
 pub(super) struct Mistake {
-    /// A name or a text of the file that shows where it is.
+    /// A field name or value that locates the error in the file.
     pub(super) near: String,
     pub(super) why: String,
 }
@@ -34,7 +34,7 @@ pub(super) fn mistake(near: &str, why: impl Into<String>) -> Mistake {
     }
 }
 
-/// The parameters of a release by their names.
+/// Returns the parameters of the release request, by name.
 pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
     let mut parts = take_parts(&mut given);
     let mut server = match given.remove(SERVER) {
@@ -107,7 +107,7 @@ fn unknown(name: &str) -> Mistake {
     mistake(name, why)
 }
 
-/// Whether a field of a server was probably meant as one of [`PARTS`].
+/// Whether a field of the server specification is probably a misspelling of one of [`PARTS`].
 fn is_mistyped(name: &str) -> bool {
     let begins = ["tool", "resource", "endpoint"]
         .iter()
@@ -115,7 +115,7 @@ fn is_mistyped(name: &str) -> bool {
     begins && !name.ends_with("DescriptionRef")
 }
 
-/// A server that is the whole file, without what the registry adds for readers.
+/// Parses a file that contains only the server specification. Removes the fields that the registry adds to responses.
 fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
     let has = |name: &str| server.contains_key(name);
     if let Some(name) = ["mcpServers", "servers"]
@@ -141,7 +141,7 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
             return Err(mistake("url", why));
         }
     }
-    // It tells of the registry that the file is from.
+    // This describes the registry that the file came from.
     if let Some(detail) = server.get_mut("versionDetail").and_then(Value::as_object_mut) {
         detail.remove("is_latest");
     }
@@ -152,8 +152,8 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
     Ok(server)
 }
 
-/// Adds to a `server.json` the fields in which clients of Nacos look for its protocol and addresses. Returns the
-/// `endpointSpecification`, if it has an address without variables.
+/// Adds the fields from which Nacos clients read the protocol and addresses to a `server.json`. Returns the
+/// `endpointSpecification` if the server has an address without variables.
 fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
     let mut remotes = Vec::new();
     for remote in list(server, "remotes") {
@@ -192,8 +192,8 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
     Ok(Some(json!({"type": "DIRECT", "data": data})))
 }
 
-/// Refuses a server whose `remotes` name an address that its `remoteServerConfig` lacks. The output of `mcp get` has both
-/// fields, and clients of Nacos read only the second.
+/// Rejects a server whose `remotes` contain an address that is missing from its `remoteServerConfig`. The output of
+/// `mcp get` has both fields, and Nacos clients read only the latter.
 fn check_fronts(server: &Object) -> Result<(), Mistake> {
     let addresses = |server: &Object| -> Option<Vec<(String, Value)>> {
         let fronts = server.get("remoteServerConfig")?["frontEndpointConfigList"].as_array()?;
@@ -216,22 +216,23 @@ fn check_fronts(server: &Object) -> Result<(), Mistake> {
     }
 }
 
-/// An address of a `server.json`.
+/// A remote endpoint in a `server.json`.
 struct Remote {
     scheme: String,
     host: String,
     port: u16,
-    /// With the query.
+    /// URL path, including the query string.
     path: String,
     headers: Value,
 }
 
 impl Remote {
-    /// `None` for a malformed URL, and for one with variables, which only clients of the MCP Registry can fill in.
+    /// Parses a URL. Returns `None` if it is malformed or contains variables, which only MCP Registry clients can
+    /// substitute.
     fn of(url: &str, remote: &Value) -> Option<Remote> {
         let uri: http::Uri = url.parse().ok().filter(|_| !url.contains('{'))?;
         let scheme = uri.scheme_str()?;
-        // A port that is out of range reads as none.
+        // An out-of-range port is parsed as no port.
         if uri.port().is_none() && !uri.authority()?.as_str().ends_with(uri.host()?) {
             return None;
         }

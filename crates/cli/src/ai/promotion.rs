@@ -1,4 +1,5 @@
-//! The prompts and skills in `rnacos config promote`: the latest version of each becomes the latest in the target.
+//! Promotes prompts and skills for `rnacos config promote`: the latest version of each becomes the latest in the target
+//! namespace.
 
 use super::publishing::{NewVersion, has_routes};
 use crate::{Context, Failure};
@@ -14,15 +15,15 @@ use domain::kinds::Copier;
 use domain::model::NamespaceId;
 use migration::left_behind;
 
-/// What a promotion does beside the configs.
+/// The prompts and skills that a promotion publishes in addition to the configs.
 #[derive(Default)]
 pub(crate) struct Promotion {
-    /// Namespace of the target.
+    /// Target namespace.
     to: String,
     steps: Vec<Step>,
-    /// Number of prompts and skills whose newest version in the target is equal.
+    /// Number of prompts and skills whose newest version in the target is identical.
     equal: usize,
-    /// What is not copied, with the reasons.
+    /// Entries that are not copied, with the reasons.
     left: Vec<String>,
     /// Keys whose values the console would keep in the target.
     replaced_keys: Vec<String>,
@@ -30,11 +31,11 @@ pub(crate) struct Promotion {
 
 /// A version to publish.
 struct Step {
-    /// With its content.
+    /// The version, including its content.
     copy: VersionCopy,
     /// Whether the target has a published version.
     is_known: bool,
-    /// Whether its number is above those of the target. Otherwise it gets the next one there.
+    /// Whether its version number is higher than all in the target. Otherwise it gets the next number in the target.
     keeps_number: bool,
 }
 
@@ -58,7 +59,7 @@ impl Promotion {
         for kind in Kind::ALL {
             let names = match context.client.resource_names(kind, from).await {
                 Ok(names) => names.unwrap_or_default(),
-                // Permissions for configs and for the AI registry are given apart.
+                // Permissions for configs and for the AI registry are granted separately.
                 Err(ClientError::NotAllowed(why)) => {
                     plan.left.push(format!("{}s in {from}: {why}", kind.as_str()));
                     continue;
@@ -82,7 +83,7 @@ impl Promotion {
             .client
             .modern(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
             .await;
-        // Only a hint, which a client without a login does not get.
+        // Used only for a hint, which unauthenticated clients do not get.
         let all = all.ok().flatten().unwrap_or_default();
         let target = NamespaceId::new(to);
         let settings = all
@@ -136,17 +137,17 @@ impl Promotion {
         Ok(())
     }
 
-    /// Whether it publishes nothing.
+    /// Whether there is nothing to publish.
     pub(crate) fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }
 
-    /// Whether the source has a prompt or skill that was asked for.
+    /// Whether any prompt or skill in the source matches the request.
     pub(crate) fn has_found(&self) -> bool {
         self.steps.len() + self.equal > 0
     }
 
-    /// A line for each version that it publishes, and for what stays behind.
+    /// Returns one line for each version to publish and for each skipped entry.
     pub(crate) fn describe(&self) -> String {
         let steps = self.steps.iter().map(|Step { copy, is_known, .. }| {
             let sign = if *is_known { '~' } else { '+' };
@@ -164,7 +165,7 @@ impl Promotion {
         steps.chain(left).chain(keys).collect()
     }
 
-    /// Asks the server whether it would refuse a version, so that a promotion does not end halfway.
+    /// Checks with the server that no version would be rejected, so that a promotion does not fail halfway.
     pub(crate) async fn check(
         &self,
         context: &mut Context,
@@ -180,7 +181,7 @@ impl Promotion {
             .map_err(|error| Failure::NotDone(format!("nothing was changed:\n{error}")))
     }
 
-    /// Publishes the versions, as parts of one release. Returns a sentence for each.
+    /// Publishes the versions as parts of one release. Returns a message for each.
     pub(crate) async fn carry_out(
         &self,
         context: &mut Context,
@@ -197,7 +198,8 @@ impl Promotion {
             let mut params = vec![("bizTags", tags.as_str())];
             params.extend(keeps_number.then_some(("targetVersion", copy.version.as_str())));
             let file = (copy.kind == Kind::Skill).then_some(&*copy.content);
-            // The files may name another version. The server raises a number that is not above those of the target.
+            // The files may specify a different version. The server increments a version number that is not higher than
+            // those in the target.
             params.extend(file.map(|_| ("version", copy.version.as_str())));
             if file.is_none() {
                 prompt = Prompt::read(&copy.content)
@@ -228,8 +230,8 @@ impl Promotion {
     }
 }
 
-/// The content of a config of the namespace `from` for its copy `to`. An MCP server refers to the services of the target,
-/// and stays off if an operator has switched it off there.
+/// Adapts the content of a config in namespace `from` for its copy `to`. An MCP server then refers to the services of
+/// the target namespace, and stays disabled if an operator disabled it there.
 pub(crate) async fn content_for(
     context: &mut Context,
     from: &str,
@@ -255,7 +257,7 @@ pub(crate) async fn content_for(
     Ok(mcp::moved(group, &content, Some(&source), &target).unwrap_or(content))
 }
 
-/// Whether two versions have the same content. The files of a skill may name different versions.
+/// Whether two versions have the same content, ignoring the version number in the files of a skill.
 fn is_equal(copy: &VersionCopy, other: &[u8]) -> bool {
     let skills = || {
         Some((

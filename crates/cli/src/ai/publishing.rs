@@ -1,4 +1,4 @@
-//! Sends changes of the AI registry by a route: now, as a dry run, as a proposal, at a given time or in an emergency.
+//! Submits AI registry changes through a publish route: immediate, dry run, proposal, scheduled or emergency.
 
 use http::Method;
 use serde_json::Value;
@@ -7,10 +7,10 @@ use crate::release::{about_proposal, lacks_route};
 use crate::{Context, Failure};
 use client::{Released, Route};
 
-/// A request that changes something.
+/// A write request.
 pub(super) struct Change<'a> {
     pub(super) verb: Method,
-    /// The path below `/v3/admin/ai`.
+    /// Path relative to `/v3/admin/ai`.
     pub(super) path: &'a str,
     pub(super) params: &'a [(&'a str, &'a str)],
     /// A file to upload.
@@ -18,7 +18,7 @@ pub(super) struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Returns what the request answers, or would answer once it takes effect.
+    /// Sends the request. Returns its result, or the expected result if it has not taken effect yet.
     pub(super) async fn send(
         self,
         context: &mut Context,
@@ -33,14 +33,14 @@ impl Change<'_> {
         let routed = routed.iter().map(|(name, value)| (*name, value.as_str()));
         let mut params: Vec<_> = self.params.iter().copied().chain(routed).collect();
         params.push(("withRelease", "true"));
-        // The paths of the console need a login, also on a server whose administration is open.
+        // Console routes require a login, even on a server whose admin API is unauthenticated.
         let area = if route.needs_login() { "console" } else { "admin" };
         let path = format!("/v3/{area}/ai{}", self.path);
         let answer = match self.file {
             Some(file) => client.own_file(&path, &params, file).await?,
             None => client.own(self.verb, &path, &params).await?,
         };
-        // Nacos and version 0.3 answer only with the result.
+        // Nacos and rnacos 0.3 return only the result.
         if answer.get("isDryRun").is_none() {
             return Ok((answer, Released::default()));
         }
@@ -50,7 +50,8 @@ impl Change<'_> {
     }
 }
 
-/// Whether the server knows routes for the AI registry. Others would ignore the route, and make the change now.
+/// Whether the server supports publish routes for the AI registry. Other servers would ignore the route and apply the
+/// change immediately.
 pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
     let known = context
         .client
@@ -59,7 +60,7 @@ pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
     Ok(known.is_some_and(|known| known["capabilities"]["releaseRoutes"] == true))
 }
 
-/// What has become of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
+/// Describes the outcome of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
 pub(super) fn sentence(verbs: [&str; 2], what: &str, released: &Released, route: &Route) -> String {
     let ([verb, done], about) = (verbs, about_proposal(released, route));
     match (route.is_dry_run, route.is_later()) {
@@ -70,19 +71,19 @@ pub(super) fn sentence(verbs: [&str; 2], what: &str, released: &Released, route:
     }
 }
 
-/// A new version of a prompt, or with a file of a skill.
+/// A new version of a prompt, or of a skill if it has a file.
 pub(super) struct NewVersion<'a> {
     pub(super) namespace: &'a str,
     pub(super) name: &'a str,
     pub(super) message: &'a str,
-    /// Further parameters, such as the template of a prompt.
+    /// Additional parameters, such as the template of a prompt.
     pub(super) params: Vec<(&'a str, &'a str)>,
     pub(super) file: Option<&'a [u8]>,
 }
 
 /// The result of publishing a new version.
 pub(super) struct Published {
-    /// A sentence about it.
+    /// Message that describes the result.
     pub(super) said: String,
     pub(super) version: String,
     /// False if the newest version has this content.
@@ -91,7 +92,7 @@ pub(super) struct Published {
 }
 
 impl NewVersion<'_> {
-    /// Publishes it, unless the newest version is equal.
+    /// Publishes the version, unless the newest version is identical.
     pub(super) async fn publish(&self, context: &mut Context, route: &Route) -> Result<Published, Failure> {
         let (noun, base, parameter, first) = match self.file {
             None => ("prompt", "/prompt", "promptKey", "draft"),
@@ -105,7 +106,7 @@ impl NewVersion<'_> {
             params: &[&named[..], &more, &self.params].concat(),
             file: self.file,
         };
-        // The version keeps the message. A proposal needs it as its reason too.
+        // The message is stored with the version. A proposal also needs it as its reason.
         let reason = if route.is_later() { self.message } else { "" };
         let (made, released) = change.send(context, reason, route).await?;
         let version = match made["version"].as_str() {
@@ -138,7 +139,7 @@ impl NewVersion<'_> {
         })
     }
 
-    /// Publishes the draft that Nacos and rnacos 0.3 have made of it. Returns its version.
+    /// Publishes the draft that Nacos and rnacos 0.3 create from an upload. Returns its version.
     async fn submit(
         &self,
         context: &mut Context,
@@ -148,7 +149,7 @@ impl NewVersion<'_> {
         let client = &mut context.client;
         let submitted = client.own(Method::POST, &format!("{base}/submit"), named).await?;
         let version = submitted.as_str().unwrap_or_default();
-        // Servers with a review publish it later. A skill waits for that.
+        // Servers with a review step publish it later. For a skill, the command waits for that.
         if self.file.is_none() {
             let params = [named, &[("version", version)]].concat();
             client

@@ -13,7 +13,7 @@ use domain::ai::version::Version;
 use engine::settings::Settings;
 use engine::terminal::complain;
 
-/// Publishes the skill in a folder, or all skills below it. One that fails does not stop the others.
+/// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.
 pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult {
     let (folders, others) = folder::skills_in(&pushed.dir)?;
     let mut context = pushed.place.open(settings).await?;
@@ -54,7 +54,7 @@ pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult 
     Ok(release::output(&context, lines.join("\n"), &all))
 }
 
-/// `names` are those of the skills before this one.
+/// Publishes one skill. `names` are the names of the skills processed so far.
 async fn push_one(
     context: &mut Context,
     dir: &Path,
@@ -74,7 +74,7 @@ async fn push_one(
             params.extend([("version", version.as_str()), ("targetVersion", version)]);
             Version::parse_short(version)
         }
-        // The server warns of an invalid one, and uses the next version.
+        // The server warns about an invalid version and uses the next version instead.
         (None, version) => version.clone().unwrap_or_default(),
     };
     let packed = skill::pack_files(&found.files, "").map_err(refused)?;
@@ -101,7 +101,8 @@ async fn push_one(
     Ok((made.said, made.released))
 }
 
-/// Writes a version of a skill into a folder of its name. `chosen` are the parameters that choose the version.
+/// Downloads a version of a skill into a directory named after the skill. `chosen` are the parameters that select the
+/// version.
 pub(super) async fn get(
     mut context: Context,
     name: &str,

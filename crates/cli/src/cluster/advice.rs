@@ -1,5 +1,5 @@
-//! The next step for each problem of a cluster. Where several nodes together are the problem, the advice is about all of
-//! them, since advice for each one alone would lead nowhere.
+//! Suggests the next step for each cluster problem. If a problem involves several nodes, the advice covers all of them,
+//! because per-node advice would not solve it.
 
 use raft::{Index, NodeId, Space};
 
@@ -7,7 +7,7 @@ use super::obstacle::{Obstacle, ObstacleKind};
 use super::report::{MemberView, Reports};
 use engine::cluster::{ReplicaState, StatusReport};
 
-/// Tells whose membership the table shows, if no leader has answered.
+/// States which node's membership the table shows when no leader has responded.
 pub(super) fn of_table(base: &StatusReport, is_explained: bool) -> String {
     let id = base.identity.node_id;
     let shown = format!("the table shows the membership as seen by node {id}");
@@ -23,8 +23,8 @@ pub(super) fn of_table(base: &StatusReport, is_explained: bool) -> String {
     )
 }
 
-/// Explains why there is no leader, if the reports tell, and what to do. `base` is the node whose membership is used.
-/// Empty if the nodes could elect one.
+/// Explains why there is no leader, if the reports show the cause, and what to do. `base` is the node whose membership
+/// is used. Empty if the nodes could elect a leader.
 pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<String> {
     let configuration = &base.status.configuration;
     let report_of = |id| {
@@ -83,12 +83,12 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
     ]
 }
 
-/// Whether a node has given up its state and its log for a repair.
+/// Whether a node has discarded its state and its log for a repair.
 fn is_emptied(report: &StatusReport) -> bool {
     report.status.suspicion.is_some() && report.status.last == Index(0)
 }
 
-/// Members have emptied themselves for a repair, and the others are no majority.
+/// Advice for the case that members have discarded their data for a repair and the others are not a majority.
 fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let emptied = list(
@@ -124,7 +124,7 @@ fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
     sentences
 }
 
-/// A node hears a leader that does not answer this command, so nothing is lost.
+/// Advice for the case that a follower is in contact with a leader that this command cannot reach. No data is lost.
 fn follows(follower: &StatusReport, reports: &Reports) -> String {
     let id = follower.identity.node_id;
     let missing = reports.iter().filter_map(|(member, report)| {
@@ -143,7 +143,7 @@ fn counts(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
-/// The nodes that do not count leave no majority.
+/// Advice for the case that the nodes whose votes count are not a majority.
 fn of_doubtful(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow \"All machines were rolled back\" in docs/operations.md";
     let doubtful = list(doubtful.iter().copied());
@@ -160,7 +160,8 @@ fn of_doubtful(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     )
 }
 
-/// Nodes run, but refuse `base`. If they are a majority, they are probably a cluster without it.
+/// Advice for nodes that are running but reject `base`. If they are a majority, they probably form a cluster without
+/// it.
 fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<String> {
     let own = base.identity.node_id;
     let configuration = &base.status.configuration;
@@ -211,9 +212,9 @@ fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<St
     sentences
 }
 
-/// What to do about a member; `None` if there is no problem. `leads` tells whether the membership is that of a leader:
-/// only then is it known to be current. If the reason for the lack of a leader is explained (`is_explained`), there is no
-/// advice for members that only suffer from it.
+/// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a leader,
+/// and only then is it known to be current. If the missing leader has already been explained (`is_explained`), members
+/// that are only affected by that get no advice.
 pub(super) fn for_member(
     member: &MemberView,
     report: &Result<StatusReport, Obstacle>,
@@ -289,7 +290,7 @@ fn for_missing(id: u64, obstacle: &Obstacle, leads: bool) -> String {
     }
 }
 
-/// `1, 2, 3`
+/// Formats node IDs as `1, 2, 3`.
 fn list(ids: impl IntoIterator<Item = NodeId>) -> String {
     let ids: Vec<String> = ids.into_iter().map(|id| id.to_string()).collect();
     ids.join(", ")

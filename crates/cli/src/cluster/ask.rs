@@ -1,4 +1,4 @@
-//! Sends calls to members, and follows their references to the leader.
+//! Sends RPCs to members, and follows their redirects to the leader.
 
 use std::time::Duration;
 
@@ -14,23 +14,23 @@ use engine::cluster::{
 };
 use engine::error::with_causes;
 
-/// Time limit for resolving the name, connecting and the handshake. A healthy node answers within milliseconds; the
-/// limit allows for slow name servers and distant machines.
+/// Timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds; the limit
+/// allows for slow DNS servers and distant machines.
 const DIAL_WITHIN: Duration = Duration::from_secs(2);
 
-/// Time limit for a status query.
+/// Timeout for a status query.
 const STATUS_WITHIN: Duration = Duration::from_secs(3);
 
-/// Time limit for one attempt at a change. The called node works on it for up to 10 s.
+/// Timeout for one attempt at a change. The called node works on it for up to 10 s.
 const CHANGE_WITHIN: Duration = Duration::from_secs(12);
 
-/// Time limit for finding a leader and repeating a change. It is long enough for several elections.
+/// Overall timeout for finding a leader and retrying a change. Long enough for several elections.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Pause between two attempts.
+/// Delay between retries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
-/// The operator's token and the addresses to begin with.
+/// The cluster token and the seed addresses for an operator's command.
 #[derive(Clone, Debug)]
 pub(super) struct Operator {
     credentials: Credentials,
@@ -38,13 +38,13 @@ pub(super) struct Operator {
     doors: Vec<String>,
 }
 
-/// The leader's answer to a change.
+/// The leader's response to a change.
 #[derive(Debug)]
 pub(super) enum Led {
-    /// The change was made.
+    /// The change was applied.
     Done,
-    /// The change was refused permanently. `maybe_done` is set if an earlier attempt of this command got no answer. The
-    /// refusal may then be caused by that attempt having succeeded.
+    /// The change was rejected permanently. `maybe_done` is set if an earlier attempt of this command got no response,
+    /// in which case that attempt may have succeeded and caused the rejection.
     Refused { refused: CallRefused, maybe_done: bool },
 }
 
@@ -54,7 +54,7 @@ impl Operator {
         Operator { credentials, doors }
     }
 
-    /// Makes a call to the node at `address`.
+    /// Sends an RPC to the node at `address`.
     async fn call(
         &self,
         address: &str,
@@ -80,7 +80,7 @@ impl Operator {
         Err(Obstacle { kind, sentence })
     }
 
-    /// The status of the first known address that answers.
+    /// Returns the status from the first known address that responds.
     pub(super) async fn first_status(&self) -> Result<StatusReport, Failure> {
         let mut obstacles = Vec::new();
         for address in &self.doors {
@@ -89,7 +89,7 @@ impl Operator {
                 Err(obstacle) => obstacles.push((address, obstacle)),
             }
         }
-        // A refusal tells more than silence.
+        // A rejection is more informative than no response.
         let refusal = obstacles.iter().find(|(_, why)| why.kind.is_refusal());
         Err(Failure::NotDone(match refusal {
             Some((address, why)) if why.kind == ObstacleKind::Token => format!(
@@ -110,8 +110,8 @@ impl Operator {
         }))
     }
 
-    /// Lets the leader carry out `call`, even if the leader changes in between. All calls can safely be repeated, so
-    /// this repeats the call until it is answered or [`PATIENCE`] has passed.
+    /// Executes `call` on the leader, even across leader changes. All calls are idempotent, so this retries until it
+    /// gets a response or [`PATIENCE`] has elapsed.
     pub(super) async fn lead(&self, call: &Call) -> Result<Led, Failure> {
         let deadline = clock::now() + PATIENCE;
         let mut search = Search::new(&self.doors);
@@ -179,7 +179,7 @@ impl Operator {
         }
     }
 
-    /// Adds all members to the search, so that others can be asked for the leader if the first node fails.
+    /// Adds all members to the search, so that the leader can still be found if the first node fails.
     async fn learn_members(&self, search: &mut Search) {
         for address in search.known.clone() {
             if let Ok(report) = self.status(&address, Target::default()).await {
@@ -194,12 +194,12 @@ impl Operator {
 struct Search {
     /// Known addresses. Never empty.
     known: Vec<String>,
-    /// Number of addresses from `known` that were tried in turn.
+    /// Number of addresses from `known` that were tried in round-robin order.
     turn: usize,
     /// Address reported to be the leader's. It is tried next, without a pause.
     hint: Option<String>,
-    /// Number of consecutive reported addresses that were tried. Limited, because two nodes that report each other as
-    /// the leader would cause a busy loop.
+    /// Number of consecutive redirects followed. Limited, because two nodes that report each other as the leader would
+    /// cause a busy loop.
     hops: usize,
     last_obstacle: String,
     /// Whether the members have been read from a status, and not only from the settings.
@@ -289,7 +289,7 @@ pub(super) fn leader_of(report: &StatusReport) -> Option<&Member> {
     report.status.configuration.members.get(&leader)
 }
 
-/// Matches exactly this member of this cluster.
+/// Returns a target that matches only this member of this cluster.
 pub(super) fn exactly(report: &StatusReport, id: NodeId) -> Target {
     let member = report.status.configuration.members.get(&id);
     Target {

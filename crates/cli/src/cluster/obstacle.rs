@@ -1,5 +1,5 @@
-//! Reasons why a node does not report its status. A refusal is an answer: that node runs, and something must be corrected
-//! before it counts. Advice for nodes that are gone would do harm there.
+//! Reasons why a node does not report its status. A rejection shows that the node is running and that something must be
+//! fixed before it can participate. The advice for lost nodes would be harmful in that case.
 
 use std::fmt;
 
@@ -17,29 +17,29 @@ pub(super) struct Obstacle {
 /// Kind of an [`Obstacle`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ObstacleKind {
-    /// Nothing answers at its address.
+    /// No response from the node's address.
     Silent,
-    /// It is starting or stopping.
+    /// The node is starting or stopping.
     Busy,
-    /// It has another cluster token, or one of both sides has none.
+    /// The node has a different cluster token, or only one side has a token.
     Token,
-    /// No TLS connection can be made, or one side requires TLS.
+    /// The TLS connection failed, or only one side requires TLS.
     Tls,
-    /// The two versions do not understand each other.
+    /// The two versions are incompatible.
     Version,
-    /// A node of another cluster answers at the address.
+    /// A node of another cluster responds at the address.
     OtherCluster,
-    /// A node with another id or another data folder answers at the address.
+    /// A node with a different ID or data directory responds at the address.
     OtherNode,
 }
 
 impl ObstacleKind {
-    /// Whether a node answered.
+    /// Whether a node responded.
     pub(super) fn is_refusal(self) -> bool {
         self != ObstacleKind::Silent
     }
 
-    /// For the column STATE.
+    /// Value for the STATE column.
     pub(super) fn state(self) -> &'static str {
         match self {
             ObstacleKind::Silent => "unreachable",

@@ -1,5 +1,4 @@
-//! `rnacos cluster status`: asks all members at once for their status, and combines this with what the leader knows
-//! about them.
+//! `rnacos cluster status`: queries all members concurrently, and combines their status with the leader's view of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -25,35 +24,35 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
 /// The current state of a cluster according to its leader and its members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct View {
-    /// Cluster id, 32 hexadecimal digits.
+    /// Cluster ID, 32 hexadecimal digits.
     pub cluster: String,
-    /// Node id of the leader; `None` if there is no leader or it does not answer.
+    /// Node ID of the leader; `None` if there is no leader or it does not respond.
     pub leader: Option<u64>,
-    /// Term of the node whose membership is shown: the leader, otherwise the node that answered.
+    /// Term of the node whose membership is shown: the leader, otherwise the node that responded.
     pub term: u64,
     /// Commit index of that node.
     pub committed: u64,
     /// Whether a membership change is in progress (joint consensus).
     pub changing: bool,
-    /// The members by id.
+    /// The members, ordered by ID.
     pub members: Vec<MemberView>,
     /// Problems, and what to do about them. Empty if there are none.
     pub attention: Vec<String>,
-    /// Notices, such as about limits that are near and certificates that expire soon. They do not change the exit code,
-    /// because nothing fails yet.
+    /// Notices, for example about nearly reached limits and expiring certificates. They do not affect the exit code,
+    /// because nothing has failed yet.
     pub notices: Vec<String>,
 }
 
-/// A member. Numbers are `None` if it does not answer.
+/// Status of one member. Numeric fields are `None` if it does not respond.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MemberView {
-    /// Node id.
+    /// Node ID.
     pub id: u64,
     /// Address at which other nodes reach it.
     pub address: String,
     /// Incarnation of the member, 16 hexadecimal digits.
     pub incarnation: String,
-    /// Whether it has answered.
+    /// Whether the member responded.
     pub reachable: bool,
     /// `leader`, `follower` or `candidate`; `learner` before it becomes a voter; `leaving` while it is being removed.
     pub role: &'static str,
@@ -72,10 +71,10 @@ pub struct MemberView {
     /// Set if it may have lost acknowledged data and therefore does not count towards a majority. Contains the boot
     /// number at which this was detected.
     pub suspect_since_boot: Option<u64>,
-    /// Log entry since which its data differ from those of a majority.
+    /// Log index since which the member's data has diverged from the majority.
     pub differs_since: Option<u64>,
-    /// Free space on its disk: `ample`, `low` or `critical`. Reported by the member itself, or by the leader if it does
-    /// not answer.
+    /// Free disk space: `ample`, `low` or `critical`. Reported by the member itself, or by the leader if the member
+    /// does not respond.
     pub space: Option<&'static str>,
     /// Whether the leader is sending it a snapshot.
     pub in_snapshot: bool,
@@ -87,18 +86,18 @@ pub struct MemberView {
     pub replica_state: Option<ReplicaState>,
     /// The logs that a suspect member has moved to `aside/`: their paths, and the indexes of their last entries.
     pub quarantined_logs: BTreeMap<String, u64>,
-    /// How much of each limit it uses; empty if it does not report that.
+    /// The member's usage of each limit; empty if it does not report that.
     pub shares: Vec<Share>,
-    /// Where it answers DNS, and for what; `None` if it has no DNS port.
+    /// Where the member serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
 }
 
-/// Asks one member, then the leader it reports, then all members.
+/// Queries one member, then the leader that it reports, then all members.
 pub(super) async fn gather(operator: &Operator) -> Result<View, Failure> {
     let first = operator.first_status().await?;
     let mut base = first.clone();
-    // Only the leader knows the current membership; an isolated or removed member has an outdated one. If a member
-    // turns out to lead a newer term than the supposed leader, another round is made with it.
+    // Only the leader knows the current membership; an isolated or removed member has a stale one. If a member turns
+    // out to be the leader of a newer term than the presumed leader, the query is repeated with that member.
     for _ in 0..2 {
         base = leader_instead_of(operator, base).await;
         let reports = ask_all(operator, &base).await;
@@ -218,7 +217,7 @@ async fn ask_all(operator: &Operator, base: &StatusReport) -> Reports {
     reports
 }
 
-/// Combines the answers. `first` is the node asked first, `base` the one whose membership is used.
+/// Combines the responses. `first` is the node queried first, `base` the one whose membership is used.
 pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports) -> View {
     let status = &base.status;
     let leads = status.role == RoleKind::Leader;
@@ -287,9 +286,9 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
     }
 }
 
-/// The differences in data reported by the members, without duplicates: one for each member, separately for differences
-/// from a majority. Where reports differ, the one with the most nodes is used, since a member that has just started
-/// knows less than the others.
+/// Returns the data divergences reported by the members, deduplicated: one per member, and separately one for a
+/// divergence from a majority. If reports differ, the one that covers the most nodes is used, since a member that has
+/// just started knows less than the others.
 fn divergences(reports: &Reports) -> BTreeMap<(NodeId, bool), Divergence> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let mut all = BTreeMap::new();
@@ -361,8 +360,8 @@ fn member_view(
     }
 }
 
-/// The role reported by the member itself. The role according to the membership is used if it is more specific or if
-/// the member does not answer.
+/// Returns the role reported by the member itself. The role from the membership is used instead if it is more specific
+/// or if the member does not respond.
 fn role(configuration: &Configuration, id: NodeId, own: Option<RoleKind>) -> &'static str {
     let is_leaving =
         configuration.is_joint() && !configuration.voters.contains(&id) && configuration.is_voter(id);
@@ -480,7 +479,8 @@ const HEAD: [&str; 10] = [
 ];
 
 impl MemberView {
-    /// A line with the use of each limit. It does not begin with the id, so that scripts do not take it for a member.
+    /// Returns a line with the usage of each limit. It does not start with the ID, so that scripts do not mistake it
+    /// for a member row.
     fn uses(&self) -> Option<String> {
         let percent = |share: &Share| format!("{} {:.0} %", share.of, share.part() * 100.0);
         let shares: Vec<String> = self.shares.iter().map(percent).collect();

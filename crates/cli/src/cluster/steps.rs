@@ -8,10 +8,10 @@ use super::report::lost_majority;
 use domain::model::address;
 use engine::cluster::{Call, CallRefused, StatusReport, Target, WhyRefused};
 
-/// Changes the address of member `id` after checking that the member answers at `address`. For an id that is not a
-/// member, explains how the node can join. Nodes must join by themselves, because only they know their incarnation,
-/// which is chosen when the data folder is created. A member added with a wrong incarnation would be a voter that never
-/// answers.
+/// Changes the address of member `id` after checking that the member responds at `address`. If `id` is not a member,
+/// explains how the node can join. Nodes must join by themselves, because only they know their incarnation, which is
+/// chosen when the data directory is created. A member added with a wrong incarnation would be a voter that never
+/// responds.
 pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<String, Failure> {
     let leader = led(operator).await?;
     let Some(known) = leader.status.configuration.members.get(&NodeId(id)) else {
@@ -81,12 +81,13 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
         )));
     }
     if leader.identity.node_id == id && leader.status.configuration.voters.len() > 1 {
-        // Writes then stop for milliseconds, instead of for an election. If it cannot hand over, it is removed all the same.
+        // Transferring leadership first pauses writes for milliseconds instead of for a full election. If the transfer
+        // fails, the leader is removed anyway.
         let _handed_over = operator.lead(&Call::Transfer(None)).await;
     }
     match operator.lead(&Call::Change(Change::Remove(id))).await? {
         Led::Done => {}
-        // An earlier attempt of this command has removed the member, but its answer was lost.
+        // An earlier attempt of this command removed the member, but the response was lost.
         Led::Refused {
             refused,
             maybe_done: true,
@@ -152,7 +153,7 @@ pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<Str
 
 /// The status of the leader.
 async fn led(operator: &Operator) -> Result<StatusReport, Failure> {
-    // Fails at once with a suitable message if no member answers.
+    // Fails immediately with a suitable message if no member responds.
     let first = operator.first_status().await?;
     if first.status.role == RoleKind::Leader {
         return Ok(first);

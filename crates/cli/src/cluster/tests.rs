@@ -1,4 +1,4 @@
-//! The exact output of the commands.
+//! Tests of the exact output of the cluster commands.
 
 use std::collections::BTreeMap;
 
@@ -113,7 +113,7 @@ fn a_lost_majority_is_answered_by_the_steps_of_a_recovery() {
     assert!(text.contains("on node 1, which has the most"), "{text}");
     assert!(text.contains("recover force-single"), "{text}");
     assert!(!text.contains("cluster remove"), "{text}");
-    // The other nodes have continued without this one, so the advice must not be to make it a second cluster.
+    // The other nodes have continued without this one, so the advice must not turn it into a second cluster.
     base.left_behind = Some("node 3 has left".to_owned());
     *reports.first_mut().expect("node 1") = (member(1), Ok(base.clone()));
     let text = view(&base, &base, &reports).to_string();
@@ -121,7 +121,7 @@ fn a_lost_majority_is_answered_by_the_steps_of_a_recovery() {
     assert!(!text.contains("force-single"), "{text}");
 }
 
-/// Node 2 was restarted with a mistake in its settings. The others run, refuse it, and are a cluster without it.
+/// Node 2 was restarted with wrong settings. The others are running, reject it, and form a cluster without it.
 #[test]
 fn a_refusal_is_no_silence() {
     let mut odd = report(2, RoleKind::PreCandidate);
@@ -142,7 +142,7 @@ fn a_refusal_is_no_silence() {
         assert!(!text.contains("recover"), "{text}");
         assert!(!text.contains("remove"), "{text}");
     }
-    // Asked on another node, which hears the leader.
+    // The same query on another node, which is in contact with the leader.
     let leader = report(1, RoleKind::Leader);
     let mut reports = heard([leader.clone(), report(3, RoleKind::Follower)]);
     reports.push((member(2), Err(obstacle(ObstacleKind::Token, "no"))));
@@ -155,7 +155,8 @@ fn a_refusal_is_no_silence() {
     assert!(!text.contains("cluster remove"), "{text}");
 }
 
-/// One of the missing voters refuses and the other is silent. As long as anybody can be reached, nothing is given up.
+/// One missing voter rejects the request and the other is unresponsive. Recovery is not advised while either is
+/// reachable.
 #[test]
 fn a_cluster_is_given_up_only_if_nobody_can_be_reached() {
     let mut base = report(1, RoleKind::Follower);
@@ -169,7 +170,7 @@ fn a_cluster_is_given_up_only_if_nobody_can_be_reached() {
     assert!(!text.contains("force-single"), "{text}");
 }
 
-/// The command reaches a follower, but not the leader. Nothing is lost.
+/// The command reaches a follower, but not the leader. No data is lost.
 #[test]
 fn a_leader_that_only_others_reach_is_no_loss() {
     let base = report(2, RoleKind::Follower);
@@ -188,7 +189,7 @@ fn a_leader_that_only_others_reach_is_no_loss() {
     );
 }
 
-/// All machines were set back to snapshots, so most nodes are suspect. No advice for one of them helps.
+/// All machines were rolled back to snapshots, so most nodes are suspect. Per-node advice does not help.
 #[test]
 fn suspects_without_a_majority_are_one_problem() {
     let mut reports = [1, 2, 3].map(|id| report(id, RoleKind::Follower));
@@ -210,7 +211,7 @@ fn suspects_without_a_majority_are_one_problem() {
         step.contains("cannot recover automatically; follow \"All machines were rolled back\""),
         "{step}"
     );
-    // If the third is down, it may be the one that has everything.
+    // If the third node is down, it may be the one with the complete data.
     let mut base = report(1, RoleKind::Follower);
     (base.status.leader, base.status.suspicion) = (None, Some(Boot(4)));
     reports[2].1 = Err(obstacle(ObstacleKind::Silent, "refused"));
@@ -244,7 +245,7 @@ fn programs_get_an_object_and_a_code() {
     assert_eq!(json["members"][0]["role"], "leader");
 }
 
-/// A certificate that ends in ten days must not keep anybody from an upgrade that waits for exit code 0.
+/// A certificate that expires in ten days must not block an upgrade that waits for exit code 0.
 #[test]
 fn what_is_to_be_done_by_a_date_is_shown_and_no_problem_yet() {
     let mut leader = report(1, RoleKind::Leader);

@@ -1,4 +1,4 @@
-//! `rnacos config put --wait`: waits until all clients that listen to a config have the new version.
+//! `rnacos config put --wait`: waits until all listeners of a config have the new version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,11 +9,11 @@ use client::{Key, Listener, Listeners};
 use domain::model::Md5;
 use engine::clock;
 
-/// Interval of the queries.
+/// Polling interval.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
-/// Waits until every client has the content. Lists those that do not have it in time. `before` are the clients that
-/// listened before the content was published: one that has stopped listening does not have it.
+/// Waits until every listener has the content, and lists those that do not get it in time. `before` are the listeners
+/// from before the publish; one that has since stopped listening counts as not updated.
 pub(super) async fn wait(
     mut context: Context,
     key: Key<'_>,
@@ -27,7 +27,7 @@ pub(super) async fn wait(
     loop {
         let now = context.client.listeners(key).await?;
         progress.is_at(now.current as u64);
-        // A node that has not applied the new version yet still takes the old one for the newest.
+        // A node that has not applied the new version yet still reports the old one as the newest.
         let is_applied = now.md5 == md5;
         let late = late(before, &now);
         let has_all = late.is_empty() && now.silent.is_empty() && is_applied;
@@ -49,14 +49,14 @@ fn late(before: &Listeners, now: &Listeners) -> Vec<String> {
     late
 }
 
-/// Clients that no longer listen. A client that reconnects has a new id, and a long poll has none, so clients are counted
-/// by address.
+/// Returns the clients that no longer listen. A reconnected client has a new ID and a long poll has none, so clients
+/// are counted by address.
 fn gone(before: &Listeners, now: &Listeners) -> Vec<String> {
     let mut there: BTreeMap<&str, usize> = BTreeMap::new();
     for client in &now.clients {
         *there.entry(&client.ip).or_default() += 1;
     }
-    // Clients that are still there with the same id are matched first, so that the right one is named.
+    // Clients that are still connected with the same ID are matched first, so that the right client is reported.
     let ids: BTreeSet<&str> = now.clients.iter().map(|client| client.id.as_str()).collect();
     let (same, other): (Vec<_>, Vec<_>) = before
         .clients

@@ -50,7 +50,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: Way<'_>) 
 
 enum Published {
     Done(String, Released),
-    /// Both have changed the same lines. The text contains both versions between markers.
+    /// Both sides changed the same lines. The content has both versions between conflict markers.
     Overlaps(String),
 }
 
@@ -134,7 +134,8 @@ fn content(config: &Option<Config>) -> &str {
         .unwrap_or_default()
 }
 
-/// A temporary file with the text. Its folder can only be read by the user, because configs may contain passwords.
+/// A temporary file with the config content. Its directory is readable only by the user, because configs may contain
+/// passwords.
 struct TextFile {
     folder: PathBuf,
     path: PathBuf,
@@ -177,7 +178,7 @@ impl TextFile {
     }
 
     fn remove(&self) {
-        // If the folder cannot be deleted, its contents are still unreadable for other users.
+        // If the directory cannot be deleted, its contents are still unreadable for other users.
         drop(fs::remove_dir_all(&self.folder));
     }
 }

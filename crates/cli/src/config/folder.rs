@@ -1,4 +1,4 @@
-//! `rnacos config pull` and `push`: a namespace as a folder with files GROUP/DATA_ID, suitable for version control.
+//! `rnacos config pull` and `push`: a namespace as a directory of GROUP/DATA_ID files, suitable for version control.
 
 mod list;
 
@@ -60,7 +60,7 @@ pub(super) async fn push(
         }
         let listed = list.get(&format!("{group}/{data_id}")).cloned();
         let attributes = listed.as_ref().map(|listed| attributes_of(&listed.attributes));
-        // An unpacked export has other file names for configs whose names mean something else in a path.
+        // An unpacked export uses different file names for configs whose names have a special meaning in a path.
         let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
         wanted.push(Desired {
             attributes: attributes.unwrap_or_default(),
@@ -85,13 +85,13 @@ pub(super) async fn push(
     publish_noted(context, &options.namespace, wanted, how, &notes.concat()).await
 }
 
-/// Fills a namespace of `rnacos dev`. Only warnings are printed.
+/// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
 pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
     let tree = Tree::read(dir)?;
     if !tree.broken_links.is_empty() {
         return Err(Failure::NotDone(tree.broken_links.join("\n")));
     }
-    // A push makes a namespace only for a config.
+    // A push creates the namespace only if there is a config to publish.
     if !is_known(&mut context, namespace).await? {
         context.client.add_namespace(namespace, namespace, "").await?;
     }
@@ -116,15 +116,16 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
     Ok(())
 }
 
-/// What the list of a folder knows. Lists of other servers never have a key, so it is not known whether there is one.
+/// Returns the attributes recorded in the metadata file. Metadata from other servers never includes an encrypted data
+/// key, so it is unknown whether the config has one.
 fn attributes_of(listed: &model::Attributes) -> Attributes {
     let mut attributes = Attributes::from(listed);
     attributes.encrypted_data_key = attributes.encrypted_data_key.filter(|key| !key.is_empty());
     attributes
 }
 
-/// Checks that the folder can say which configs are gone. A folder of another shape, or one that a failed checkout left
-/// empty, would delete configs that nobody wanted to delete.
+/// Checks that the directory is a safe basis for pruning. A directory with a different layout, or one left empty by a
+/// failed checkout, would delete configs unintentionally.
 fn may_prune_by(dir: &Path, tree: &Tree) -> Result<(), Failure> {
     let nothing = "nothing was changed";
     if !tree.misplaced.is_empty() {
@@ -145,7 +146,7 @@ fn may_prune_by(dir: &Path, tree: &Tree) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Group and data id.
+/// Group and Data ID.
 type Name = (String, String);
 
 /// The result of a pull so far.
@@ -161,7 +162,7 @@ struct Pulled {
 }
 
 impl Pulled {
-    /// Whether the folder can hold this config. If not, the report says why.
+    /// Whether this config can be stored in the directory. If not, the reason is added to the report.
     fn has_place_for(&mut self, (group, data_id): &Name) -> bool {
         let why = if !is_file_name(group) || !is_file_name(data_id) {
             "not a valid file name; use --exclude to skip this config".to_owned()
@@ -192,7 +193,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
         BTreeMap::new()
     };
     if !options.dry_run {
-        // Also for an empty namespace: `push` reads this folder.
+        // Created even for an empty namespace, because `push` reads this directory.
         fs::create_dir_all(dir).map_err(Failure::file(dir))?;
     }
     let mut pulled = Pulled {
@@ -216,7 +217,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
         progress.step();
     }
     drop(progress);
-    // Also after a failure: texts that were written need the keys that belong to them.
+    // Written even after a failure: the files that were already written need their encrypted data keys.
     if !options.dry_run {
         pulled.list.write(dir)?;
     }
@@ -237,7 +238,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
     Ok(Output::done(context.json, pulled.report).no_if(pulled.is_partial))
 }
 
-/// Refuses to take a namespace that does not exist for an empty one.
+/// Fails if the namespace does not exist, so that it is not mistaken for an empty one.
 async fn check_empty(context: &mut Context, options: &FolderOptions) -> Result<(), Failure> {
     let namespace = &options.namespace;
     if !is_known(context, namespace).await? {
@@ -253,7 +254,7 @@ async fn check_empty(context: &mut Context, options: &FolderOptions) -> Result<(
     Ok(())
 }
 
-/// Writes one config, if the folder does not have it.
+/// Writes one config, unless the directory is already up to date.
 async fn pull_one(
     context: &mut Context,
     dir: &Path,
@@ -279,7 +280,7 @@ async fn pull_one(
     let (content, attributes) = match one.attributes {
         Some(attributes) if is_equal => (None, *attributes),
         _ => {
-            // `None`: the config was deleted after the list was made. The next pull will handle this.
+            // `None`: the config was deleted after the listing. The next pull will handle this.
             let Some(config) = context.client.config(key).await? else {
                 return Ok(());
             };
@@ -319,12 +320,12 @@ async fn pull_one(
     Ok(())
 }
 
-/// Whether a file has this text, whatever its encoding.
+/// Whether a file has this content, regardless of its encoding.
 fn holds(file: Option<&[u8]>, content: &str) -> bool {
     file.is_some_and(|file| file == content.as_bytes() || decode(file).is_ok_and(|file| file.text == content))
 }
 
-/// The files of configs that no longer exist, once the user agrees to delete them.
+/// Returns the files of configs that no longer exist, after the user confirms their deletion.
 async fn gone(
     context: &mut Context,
     dir: &Path,
@@ -341,7 +342,7 @@ async fn gone(
         if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {
             continue;
         }
-        // A list in pages lacks a config if others were deleted while it was read.
+        // A paginated list can miss a config if others are deleted while it is read.
         let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
         if context.client.config(key).await?.is_none() {
             shown.push_str(&format!("- {}/{}\n", name.0, name.1));

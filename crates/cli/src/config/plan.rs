@@ -1,6 +1,6 @@
-//! Publishes a set of configs: shows what differs from the server, and writes only that.
+//! Publishes a set of configs: shows how they differ from the server, and writes only the changes.
 //!
-//! What the server would refuse is found before anything is written, also by a dry run.
+//! Changes that the server would reject are detected before anything is written, including in a dry run.
 
 mod release;
 
@@ -18,13 +18,13 @@ use domain::ai::mcp;
 use domain::archive::kind_of;
 use domain::model::{Md5, Md5Hex, NamespaceId, validate};
 
-/// A config as it should be.
+/// The desired state of a config.
 #[derive(Debug, Default)]
 pub(crate) struct Desired {
     pub(crate) group: String,
     pub(crate) data_id: String,
     pub(crate) content: String,
-    /// Where there is no value, the current one stays. The type of a new config then follows from its data id.
+    /// Unset attributes keep their current values. The type of a new config is then derived from its Data ID.
     pub(crate) attributes: Attributes,
     /// MD5 of the file from which the content was read, if there is one.
     pub(crate) file_md5: Option<Md5>,
@@ -35,7 +35,8 @@ impl Desired {
         format!("{}/{}", self.group, self.data_id)
     }
 
-    /// What is not known of a config that does not exist yet. Plugins of clients decrypt each config whose name begins so.
+    /// Returns a warning if a new config looks encrypted and its data key is unknown. Client plugins decrypt every
+    /// config whose Data ID has this prefix.
     fn doubt(&self) -> Option<&'static str> {
         let lacks_key = self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
         lacks_key.then_some(
@@ -44,14 +45,14 @@ impl Desired {
         )
     }
 
-    /// Whether the server has this text.
+    /// Whether the listed config has the same content.
     fn is_text_of(&self, listed: &Listed) -> bool {
         let md5s = [Some(Md5::of(self.content.as_bytes())), self.file_md5];
         let mut md5s = md5s.into_iter().flatten();
         md5s.any(|md5| listed.md5 == Some(md5.hex()))
     }
 
-    /// Tells if the text differs from the one on the server in characters that nobody sees.
+    /// Describes the difference if the content differs from the server's only in invisible characters.
     fn invisible_difference(&self, there: Option<Md5Hex>) -> Option<&'static str> {
         let is_there = |text: String| there == Some(Md5::of(text.as_bytes()).hex());
         let with_lf = self.content.replace("\r\n", "\n");
@@ -70,7 +71,7 @@ impl Desired {
 #[derive(Clone, Copy)]
 pub(crate) struct How<'a> {
     pub(crate) message: &'a str,
-    /// If set, all other configs that a folder could hold are deleted, except these.
+    /// If set, all other configs that can be stored in a directory are deleted, except the excluded ones.
     pub(crate) prune: Option<&'a Excluded>,
     pub(crate) route: &'a Route,
     pub(crate) yes: bool,
@@ -80,7 +81,7 @@ pub(crate) struct How<'a> {
 struct Changed {
     desired: Desired,
     there: Listed,
-    /// What differs, if it is not the text or not visible.
+    /// Describes the change if it is not in the content or is invisible.
     note: String,
 }
 
@@ -91,7 +92,7 @@ struct PublishPlan {
     changed: Vec<Changed>,
     gone: Vec<Listed>,
     equal: usize,
-    /// Configs that the server has no place for, with the reason.
+    /// Configs that the server cannot store, with the reason.
     left_out: Vec<String>,
 }
 
@@ -144,7 +145,7 @@ impl PublishPlan {
         Ok(plan)
     }
 
-    /// Notes what differs from the config that is there.
+    /// Records the differences from the existing config.
     async fn compare(
         &mut self,
         context: &mut Context,
@@ -153,7 +154,7 @@ impl PublishPlan {
         mut there: Listed,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
-        // Lists of Nacos do not contain everything.
+        // Nacos list responses omit some fields.
         if there.md5.is_none() || (has_attributes && there.attributes.is_none()) {
             let key = (namespace, there.group.as_str(), there.data_id.as_str());
             let known = context.client.config(key).await?.unwrap_or_default();
@@ -222,7 +223,7 @@ impl PublishPlan {
         counts
     }
 
-    /// What the server would refuse, with the reasons.
+    /// Returns the changes that the server would reject, with the reasons.
     async fn refused(
         &self,
         context: &mut Context,
@@ -243,7 +244,7 @@ impl PublishPlan {
             .iter()
             .map(|it| (it.group.as_str(), it.data_id.as_str()));
         let written: Vec<_> = published.chain(deleted).collect();
-        // A proposal needs only the permission to read.
+        // A proposal requires only read permission.
         let written = if how.route.is_proposed {
             &[]
         } else {
@@ -255,7 +256,7 @@ impl PublishPlan {
                 .iter()
                 .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
         );
-        // Servers have different rules for names, so unusual ones are tried.
+        // Naming rules differ between servers, so unusual names are checked with the server.
         for one in &self.new {
             if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
                 continue;
@@ -268,8 +269,8 @@ impl PublishPlan {
         Ok(refused)
     }
 
-    /// For servers without releases: makes the changes one after the other, and returns the errors. Deletes nothing if a
-    /// config could not be published, because it may be the successor of a deleted one.
+    /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
+    /// config could not be published, because that config may replace a deleted one.
     async fn carry_out(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.writes() as u64), Unit::Configs);
         let mut failed = Vec::new();
@@ -299,8 +300,7 @@ impl PublishPlan {
     }
 }
 
-/// Publishes the differing configs of a namespace. A config changed by others in the meantime is not overwritten, but
-/// reported.
+/// Publishes the changed configs of a namespace. A config that was modified concurrently is reported, not overwritten.
 pub(crate) async fn publish(
     context: Context,
     namespace: &str,
@@ -310,7 +310,7 @@ pub(crate) async fn publish(
     publish_noted(context, namespace, wanted, how, "").await
 }
 
-/// As [`publish`]. `notes` are lines about the source that the user must know of.
+/// Like [`publish`]. `notes` are messages about the source to show to the user.
 pub(crate) async fn publish_noted(
     mut context: Context,
     namespace: &str,
@@ -322,18 +322,18 @@ pub(crate) async fn publish_noted(
     write(context, namespace, plan, how, notes).await
 }
 
-/// The changes that take back a release.
+/// The changes that revert a release.
 #[derive(Default)]
 pub(crate) struct TakenBack {
-    /// Configs as they were before it.
+    /// Configs as they were before the release.
     pub(crate) before: Vec<Desired>,
-    /// Those that did not exist before it.
+    /// Configs that did not exist before the release.
     pub(crate) new: Vec<Listed>,
-    /// Those that stay as they are, with the reasons.
+    /// Configs that are not reverted, with the reasons.
     pub(crate) left_out: Vec<String>,
 }
 
-/// Publishes configs as they were before a release, and deletes those that are new since then.
+/// Restores configs to their state before a release, and deletes those that the release created.
 pub(crate) async fn take_back(
     mut context: Context,
     namespace: &str,
@@ -359,7 +359,7 @@ async fn write(
 ) -> CommandResult {
     let (all, mut counts) = (plan.writes(), plan.counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
-    // Servers accept configs in a namespace that does not exist, and then no list shows them.
+    // Servers accept configs in a nonexistent namespace, but then no list shows them.
     let is_new = all > 0 && !is_known(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
@@ -387,7 +387,7 @@ async fn write(
     let done = |context: &Context, released: &Released| {
         summary(context, format!("{shown}{counts}"), released, route).no_if(is_partial)
     };
-    // The server is asked first, unless its refusal of the real run would come just as early.
+    // Validate with the server first, unless the real run would be rejected just as early.
     if route.is_dry_run || is_new || !how.yes || plan.entries() > 1 {
         let foreseen = plan
             .release(&mut context, namespace, how.message, &route.dry_run())
@@ -429,8 +429,8 @@ pub(crate) async fn is_known(context: &mut Context, namespace: &str) -> Result<b
     Ok(all.contains(namespace))
 }
 
-/// The version that a config replaces, and the attributes that it gets. An error, if the server no longer has the version
-/// that the plan was made for.
+/// Returns the version that a config replaces and the attributes to publish. Fails if the config has changed on the
+/// server since planning.
 async fn prepared(
     context: &mut Context,
     namespace: &str,
@@ -462,7 +462,7 @@ async fn prepared(
     Ok((known, attributes))
 }
 
-/// Publishes a config, if the server still has the version that the plan was made for.
+/// Publishes a config, unless it has changed on the server since planning.
 async fn publish_one(
     context: &mut Context,
     namespace: &str,
@@ -485,7 +485,7 @@ async fn publish_one(
     context.client.publish(key, new).await
 }
 
-/// Deletes a config, unless somebody has changed it since it was listed.
+/// Deletes a config, unless it has changed since it was listed.
 async fn delete_one(context: &mut Context, namespace: &str, one: &Listed) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     match context.client.config(key).await? {

@@ -1,4 +1,4 @@
-//! Proposals: changes of configs that others look at before they are published.
+//! Proposals: config changes that other users review before they are published.
 
 mod review;
 
@@ -16,7 +16,7 @@ use domain::model::date_time;
 
 const PATH: &str = "/v3/console/rnacos/proposals";
 
-/// Everything that a proposal would change, and what was said about it.
+/// Shows all changes of a proposal and its comments.
 pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
     let review = review(&mut context, id).await?;
     if context.json {
@@ -27,7 +27,7 @@ pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
     Ok(Output::text(review.text()))
 }
 
-/// Reads a proposal with the texts of the same revision.
+/// Reads a proposal together with the contents of the same revision.
 async fn review(context: &mut Context, id: u64) -> Result<Review, Failure> {
     let proposal = known(context, id).await?;
     let (path, number) = (format!("{PATH}/texts"), id.to_string());
@@ -47,7 +47,7 @@ fn changed_meanwhile(id: u64) -> Failure {
 async fn known(context: &mut Context, id: u64) -> Result<Value, Failure> {
     let number = id.to_string();
     let found = context.client.own(Method::GET, PATH, &[("id", &number)]).await?;
-    // Servers of version 0.3 answer with all proposals.
+    // Version 0.3 servers return all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
         .ok_or_else(|| Failure::NotDone(format!("proposal {id} not found")))
@@ -84,7 +84,7 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-/// Approves a proposal if it still has the revision that the user has read.
+/// Approves a proposal if it is still at the revision that the user reviewed.
 pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> CommandResult {
     confirm_if_protected(&mut context, "approve", id, revision).await?;
     decide(
@@ -97,7 +97,7 @@ pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> Com
     Ok(Output::done(context.json, format!("approved proposal {id}")))
 }
 
-/// Publishes the given revision of a proposal. Without one, it publishes only what somebody has seen.
+/// Publishes the given revision of a proposal. If none is given, publishes only a revision that a user has seen.
 pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
     let revision = match revision {
         Some(revision) => {
@@ -124,13 +124,13 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
     Ok(Output::done(context.json, format!("published proposal {id}")))
 }
 
-/// The present revision, unless somebody else may have replaced the text that the caller knows.
+/// Returns the current revision, unless another user may have replaced the content that the caller knows.
 fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
     let (id, revision) = (&proposal["id"], &proposal["revision"]);
     let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;
-    // Without a rule, a proposal counts as approved although nobody has read it.
+    // Without an approval rule, a proposal counts as approved even though no user has reviewed it.
     let is_approved = proposal["isApproved"] == true && proposal["given"].as_u64() > Some(0);
-    // The server explains why a proposal that has ended is not published.
+    // The server explains why a closed proposal cannot be published.
     if is_unchanged || is_approved || proposal["phase"] != "open" {
         return Ok(revision.as_u64().unwrap_or_default());
     }
@@ -140,7 +140,7 @@ fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
     )))
 }
 
-/// For a protected server, shows the revision and asks.
+/// On a protected server, shows the revision and asks for confirmation.
 async fn confirm_if_protected(
     context: &mut Context,
     action: &str,

@@ -61,7 +61,8 @@ pub(super) async fn list(
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-/// Namespaces with the same letter have the same text: `test=A prod=B`. `-`: it is missing. `?`: the user may not read it.
+/// Formats a row such as `test=A prod=B`, where equal letters mean equal content. `-` means that the config is missing,
+/// and `?` that the user may not read it.
 fn row(config: &Value, namespaces: &[String]) -> [String; 4] {
     let cells = config.get("cells").and_then(Value::as_array);
     let unreadable = config.get("unreadable").and_then(Value::as_array);

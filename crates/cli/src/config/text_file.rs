@@ -1,4 +1,4 @@
-//! Reads the text of a config from a file.
+//! Reads the content of a config from a file.
 
 use std::io::Read as _;
 use std::path::Path;
@@ -12,13 +12,13 @@ use engine::settings::CONTENT_BYTES_MAX;
 /// Maximum size of a file. Servers accept no larger configs.
 const BYTES_MAX: u64 = CONTENT_BYTES_MAX;
 
-/// A text as it will be published.
+/// File content in the form in which it will be published.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct TextFile {
     pub(crate) text: String,
     /// MD5 of the file itself.
     pub(super) md5: Md5,
-    /// How the text differs from the bytes of the file; empty if it does not.
+    /// Describes the conversion applied to the file's bytes; empty if there was none.
     pub(super) converted: &'static str,
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     decode(&bytes).map_err(wrong)
 }
 
-/// Reads the text of a config from a file. Servers refuse empty ones, and do not name the reason.
+/// Reads the content of a config from a file. Fails for an empty file, which servers reject without giving a reason.
 pub(super) fn read_config(path: &Path) -> Result<TextFile, Failure> {
     let file = read_text(path)?;
     if file.text.trim().is_empty() {
@@ -54,10 +54,10 @@ pub(super) fn read_config(path: &Path) -> Result<TextFile, Failure> {
     Ok(file)
 }
 
-/// Reads the text that a file holds.
+/// Decodes the bytes of a file as text.
 ///
 /// # Errors
-/// The reason why it is not text.
+/// Returns the reason why the bytes are not text.
 pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
     let text = bytes.get(mark..).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The files of a folder that holds a namespace as GROUP/DATA_ID.
+//! Scans a directory that stores a namespace as GROUP/DATA_ID files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use crate::Failure;
 use engine::platform;
 
-/// Maximum number of files that are named because they have another place.
+/// Maximum number of misplaced files to report.
 const MISPLACED_MAX: usize = 100;
 
-/// Files that systems leave in folders.
+/// Files that operating systems create in directories.
 const LEFTOVERS: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
 
-/// Whether a folder can hold a config of this group or with this data id. Hidden files, backups of editors and leftovers
-/// of systems are not configs.
+/// Whether this group or Data ID can be used as a file name. Hidden files, editor backups and operating system files
+/// are not configs.
 pub(super) fn is_file_name(name: &str) -> bool {
     !name.is_empty()
         && !name.starts_with('.')
@@ -31,21 +31,21 @@ pub(super) struct ConfigFile {
     pub(super) path: PathBuf,
 }
 
-/// What a folder contains.
+/// The contents of a config directory.
 #[derive(Debug, Default)]
 pub(super) struct Tree {
     pub(super) configs: Vec<ConfigFile>,
-    /// One line for each file in another place, and for each entry that is not a file.
+    /// One message for each misplaced file, and for each entry that is not a regular file.
     pub(super) misplaced: BTreeSet<String>,
-    /// The lines among these of links that lead nowhere.
+    /// The subset of `misplaced` that is about broken symlinks.
     pub(super) broken_links: Vec<String>,
 }
 
 impl Tree {
-    /// Reads a folder.
+    /// Scans a directory.
     ///
     /// # Errors
-    /// The folder or a folder in it cannot be read.
+    /// The directory or a subdirectory cannot be read.
     pub(super) fn read(dir: &Path) -> Result<Tree, Failure> {
         let mut tree = Tree::default();
         for (path, group) in entries(dir)? {
@@ -66,7 +66,7 @@ impl Tree {
         Ok(tree)
     }
 
-    /// Names an entry that is not a config; of a folder each file in it.
+    /// Records an entry that is not a config. For a directory, records each file in it.
     fn misplace(&mut self, dir: &Path, path: &Path) {
         if self.misplaced.len() >= MISPLACED_MAX {
             return;
@@ -76,7 +76,7 @@ impl Tree {
             self.misplaced.insert(format!("{shown}: cannot be read"));
             return;
         };
-        // A link to a folder is not followed here, because it may lead back.
+        // Symlinks to directories are not followed here, because they may form a cycle.
         if about.is_dir() {
             match entries(path) {
                 Ok(entries) => entries.iter().for_each(|(path, _)| self.misplace(dir, path)),
@@ -96,16 +96,16 @@ impl Tree {
     }
 }
 
-/// The names in a folder whose file system ignores case. There, `App.yaml` would overwrite `app.yaml`, and a config of the
-/// group `Shop` would get into the folder of `shop`.
+/// The names in a directory on a case-insensitive file system, where `App.yaml` would overwrite `app.yaml`, and a
+/// config of group `Shop` would end up in the directory of `shop`.
 #[derive(Debug, Default)]
 pub(super) struct Spellings {
-    /// Each GROUP and GROUP/DATA_ID, by its form in lower case.
+    /// Each GROUP and GROUP/DATA_ID, keyed by its lowercase form.
     taken: BTreeMap<String, String>,
 }
 
 impl Spellings {
-    /// The names that a folder has; `None` on a system that tells cases apart.
+    /// Collects the names in a directory; `None` on a case-sensitive system.
     pub(super) fn of(dir: &Path) -> Result<Option<Spellings>, Failure> {
         if !platform::IGNORES_CASE {
             return Ok(None);
@@ -123,7 +123,7 @@ impl Spellings {
         Ok(Some(spellings))
     }
 
-    /// Takes the names for a config. If one is taken in another spelling, that is returned.
+    /// Reserves the names for a config. If one is already used with different case, returns the existing spelling.
     pub(super) fn take(&mut self, group: &str, data_id: &str) -> Option<String> {
         [group.to_owned(), format!("{group}/{data_id}")]
             .into_iter()
@@ -137,7 +137,7 @@ impl Spellings {
     }
 }
 
-/// The entries of a folder that can be a group or a config.
+/// Returns the directory entries that can be a group or a config.
 fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).map_err(Failure::file(dir))? {
@@ -156,7 +156,7 @@ fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
     Ok(found)
 }
 
-/// Writes a file, which is complete at any time.
+/// Writes a file atomically.
 pub(super) fn write_file(path: &Path, content: &str) -> Result<(), Failure> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(Failure::file(folder))?;

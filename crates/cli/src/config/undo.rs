@@ -1,5 +1,5 @@
-//! `rnacos config undo`: takes back a release. This server plans that by itself. For its older history and for Nacos, the
-//! command finds the changes by their message.
+//! `rnacos config undo`: reverts a release. An rnacos server plans the revert itself. For its older history and for
+//! Nacos, the command finds the changes by their message.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::{CommandResult, Context, Failure};
 use client::{Listed, Undo, Undone, Version};
 use domain::config::has_reason;
 
-/// Maximum time between two changes of a release, ms. Older servers write them one after the other.
+/// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
 const PAUSE_MS: i64 = 2_000;
 
 /// A config that a release has changed.
@@ -59,7 +59,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
     Ok(summary(&context, describe(&undone), &undone.released, &route).no_if(is_partial))
 }
 
-/// A line for each change, and their numbers.
+/// Returns one line for each change, followed by the counts.
 fn describe(undone: &Undone) -> String {
     let namespaces: BTreeSet<_> = undone
         .changes
@@ -159,7 +159,7 @@ async fn undo_by_message(
     take_back(context, namespace, back, how).await
 }
 
-/// The configs that were changed with this message when it was used last.
+/// Returns the configs changed by the most recent release with this message.
 async fn last_release(
     context: &mut Context,
     namespace: &str,

@@ -11,10 +11,10 @@ use crate::{CommandResult, Context, Failure, Output};
 use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Released, Route};
 use domain::archive::kind_of;
 
-/// Maximum number of attempts to publish while others publish the same config.
+/// Maximum number of publish attempts when the same config is modified concurrently.
 const ATTEMPTS: usize = 20;
 
-/// The reason and the route of a change.
+/// The message and the publish route of a change.
 #[derive(Clone, Copy)]
 pub(super) struct Way<'a> {
     pub(super) message: &'a str,
@@ -33,7 +33,7 @@ impl<'a> Way<'a> {
         Way { message, route }
     }
 
-    /// Publishes a config. Without a route it does so as every server can.
+    /// Publishes a config. Without a publish route, uses the plain API that every server supports.
     pub(super) async fn publish(
         self,
         context: &mut Context,
@@ -48,7 +48,7 @@ impl<'a> Way<'a> {
         self.release(context, name, change).await?.ok_or_else(lacks_route)
     }
 
-    /// `None` if the server has no releases. A dry run then says so.
+    /// Returns `None` if the server does not support releases. A dry run then reports that.
     async fn release(
         self,
         context: &mut Context,
@@ -66,7 +66,7 @@ impl<'a> Way<'a> {
         }
     }
 
-    /// What has happened to a config.
+    /// Describes the outcome for a config.
     pub(super) fn sentence(self, name: &ConfigName, verb: Verb, released: &Released) -> String {
         let verb = match (self.route.is_dry_run, self.route.is_later(), verb) {
             (true, true, _) => "would propose",
@@ -83,7 +83,7 @@ impl<'a> Way<'a> {
         )
     }
 
-    /// Asks before a change of a protected server.
+    /// Asks for confirmation before changing a protected server.
     fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
         match (self.route.is_dry_run, self.route.is_later()) {
             (true, _) => Ok(()),
@@ -96,16 +96,16 @@ impl<'a> Way<'a> {
     }
 }
 
-/// A text to publish.
+/// Content to publish, with its attributes.
 #[derive(Default)]
 struct NewText<'a> {
     content: &'a str,
-    /// Where there is no value, the current one stays.
+    /// Unset attributes keep their current values.
     attributes: Attributes,
-    /// Whether missing values are removed instead.
+    /// Whether unset attributes are removed instead.
     is_exact: bool,
     if_md5: Option<&'a str>,
-    /// How the text differs from its file; empty if it does not.
+    /// Describes the conversion applied to the file's bytes; empty if there was none.
     converted: &'a str,
 }
 
@@ -188,8 +188,8 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: Way<'_>
     ))
 }
 
-/// Publishes a text, unless it is already the current one. If somebody publishes at the same moment, it begins again,
-/// because the other attributes of the newest version must be sent too.
+/// Publishes the content, unless it is already current. Retries on a concurrent publish, because the request must
+/// include the other attributes of the newest version.
 async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: Way<'_>) -> CommandResult {
     let mut known = context.client.config(key(name)).await?;
     for _ in 0..ATTEMPTS {
@@ -198,7 +198,7 @@ async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: W
                 if new.if_md5.is_none() && !context.is_protected =>
             {
                 let before = std::mem::replace(&mut known, context.client.config(key(name)).await?);
-                // Proposals have other conflicts too, which another attempt does not end.
+                // Proposals can also fail with other conflicts, which a retry does not resolve.
                 if how.route.is_later() && before == known {
                     return Err(ClientError::Conflict(why).into());
                 }
@@ -227,7 +227,7 @@ async fn try_put(
     } else {
         &there.attributes
     });
-    // By the time of a proposal, the config may have another text.
+    // By the time a proposal is published, the config may have different content.
     if known.is_some()
         && there.content == new.content
         && attributes == there.attributes

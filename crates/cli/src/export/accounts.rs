@@ -1,4 +1,4 @@
-//! Writes roles and permissions into a Nacos. Users are only looked up, because no API takes the hash of a password.
+//! Exports roles and permissions to Nacos. Users are only looked up, because no API accepts a password hash.
 
 use std::collections::BTreeSet;
 
@@ -8,19 +8,19 @@ use migration::report::{Imported, Outcome};
 use migration::writing;
 use serde_json::Value;
 
-/// The users, roles and permissions that the registry had at the beginning.
+/// The users, roles and permissions that the registry had when the export started.
 #[derive(Default)]
 pub(super) struct Accounts {
     users: Vec<Value>,
     roles: Vec<Value>,
     permissions: Vec<Value>,
     about: About,
-    /// Roles that this export has given to users, or would have.
+    /// Roles that this export has assigned to users, or would have assigned in a dry run.
     added_roles: BTreeSet<String>,
 }
 
 impl Accounts {
-    /// A list that cannot be read counts as empty. The attempt to add to it says what is wrong.
+    /// Reads the lists. An unreadable list is treated as empty; the attempt to add to it reports the error.
     pub(super) async fn read(client: &mut Client, about: About) -> Accounts {
         Accounts {
             users: client.access_list(AccessList::Users).await.unwrap_or_default(),
@@ -48,7 +48,7 @@ impl Accounts {
         if self.roles.iter().any(is_it) {
             return Ok(Outcome::Equal.into());
         }
-        // A Nacos that tells its users has at least the one who asks.
+        // If Nacos lists its users at all, the list contains at least the caller.
         if !self.users.is_empty() && !self.has_user(&it.user) {
             let why = "the user does not exist in the target; create the user, then export again";
             return Ok(Imported::new(Outcome::Refused, why));
@@ -109,14 +109,15 @@ impl Accounts {
         })
     }
 
-    /// How a resource must be written there. Nacos 1 and 2 have an empty id for the default namespace.
+    /// Returns the forms in which a resource must be written to the target. Nacos 1 and 2 use an empty ID for the
+    /// default namespace.
     fn spellings(&self, resource: &str) -> Vec<String> {
         let whole = with_public(resource);
         let Some(rest) = whole.strip_prefix("public:").filter(|_| self.is_before_3()) else {
             return vec![whole];
         };
         let mut all = vec![format!(":{rest}")];
-        // Earlier versions of Nacos 2 check requests for services over gRPC against the id that the SDK sends.
+        // Early versions of Nacos 2 authorize gRPC naming requests against the namespace ID that the SDK sends.
         if ((2, 0)..(2, 5)).contains(&self.about.release()) && !rest.contains(":config/") {
             all.push(whole);
         }
@@ -128,7 +129,7 @@ impl Accounts {
     }
 }
 
-/// A resource with `public` for an empty namespace.
+/// Replaces an empty namespace in a resource with `public`.
 pub(super) fn with_public(resource: &str) -> String {
     if resource.starts_with(':') {
         return format!("public{resource}");

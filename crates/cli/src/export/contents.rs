@@ -1,7 +1,7 @@
-//! What a backup of the server has, as items. No API tells all of it: the history of all configs, and the hashes of
-//! passwords.
+//! Reads export items from a backup of the server. No API exposes everything needed, namely the history of all configs
+//! and the password hashes.
 //!
-//! Services and instances are left out: what operators have set for them lies in other rows.
+//! Services and instances are omitted, because their operator overrides are stored in separate rows.
 
 use std::iter::Peekable;
 
@@ -14,12 +14,12 @@ use migration::item::{
 };
 use migration::source::{Each, Result, SourceError};
 
-/// Reads namespaces, configs with their history, variants, users, roles and permissions.
+/// Reads namespaces, configs with their history, gray versions, users, roles and permissions.
 ///
 /// # Errors
-/// The file is damaged.
+/// The file is corrupt.
 pub(super) fn read_backup(backup: &Backup, each: Each<'_>) -> Result<()> {
-    // The history of a config stands behind all configs, in the same order.
+    // History rows come after all config rows, in the same order.
     let history = backup.rows().map_err(broken)?;
     let mut history = history
         .filter(|row| matches!(row, Ok(Stored::History { .. }) | Err(_)))
@@ -48,14 +48,14 @@ pub(super) fn read_backup(backup: &Backup, each: Each<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Takes the changes of a config from the rows of all, and skips those of configs that were deleted before it.
+/// Takes the changes of one config from the history rows, skipping the rows of deleted configs that sort before it.
 fn changes_of(
     config: &Detail,
     history: &mut Peekable<impl Iterator<Item = std::result::Result<Stored, BackupError>>>,
 ) -> Result<Vec<PastChange>> {
     let key = &config.entry.key;
     let mut changes = Vec::new();
-    // The changes whose content is that of the next one.
+    // Changes that take their content from the next change.
     let mut open = Vec::new();
     let is_up_to = |row: &std::result::Result<Stored, BackupError>| match row {
         Ok(Stored::History { row, .. }) => row.key.as_bytes() <= key.as_bytes(),

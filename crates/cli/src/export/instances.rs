@@ -1,7 +1,8 @@
-//! Writes persistent instances into another registry, and checks that it serves them as written.
+//! Exports persistent instances to another registry, and verifies that it serves them as written.
 //!
-//! Nacos 2 and 3 store what an operator has set for an instance apart from its registration, and that wins. Such settings
-//! would also hide later registrations, so they are written only for instances whose registration had no effect.
+//! Nacos 2 and 3 store the operator overrides of an instance separately from its registration, and the overrides take
+//! precedence. They would also mask later registrations, so they are written only for instances whose registration had
+//! no effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,21 +18,23 @@ use migration::writing;
 
 use super::target::{Base, step};
 
-/// Number of times that the lists are read until a registration counts as without effect. Nacos renews them after 0.5 s.
+/// Number of times the instance lists are polled before a registration is considered ineffective. Nacos refreshes the
+/// lists after 0.5 s.
 const LOOKS_AFTER_REGISTERING: u32 = 6;
-/// The same after the settings of an operator were written.
+/// Number of times the instance lists are polled after writing operator overrides.
 const LOOKS_AFTER_SETTING: u32 = 20;
-/// Pause between two of these.
+/// Delay between two polls.
 const PAUSE: Duration = Duration::from_millis(250);
 
 const DIFFERS: &str = "the instance has a different cluster, weight, state or metadata in the target";
 
-/// Instances that were registered, each with the outcome that it has once the registry shows it.
+/// Registered instances, each with the outcome to report once the registry lists it.
 #[derive(Default)]
 pub(super) struct Registered(Vec<(Instance, Imported)>);
 
 impl Registered {
-    /// Registers an instance if it is missing or may be replaced. Its result comes from [`Registered::settle`] then.
+    /// Registers an instance if it is missing or may be replaced. Its result is then reported by
+    /// [`Registered::settle`].
     pub(super) async fn put(
         &mut self,
         client: &mut Client,
@@ -93,7 +96,7 @@ impl Registered {
         Ok(())
     }
 
-    /// Reports and forgets the instances that the registry shows as written.
+    /// Reports and removes the instances that the registry lists as written.
     async fn wait(
         &mut self,
         client: &mut Client,
@@ -117,7 +120,7 @@ impl Registered {
                     .flatten()
                     .filter(|there| is_at(there, &it));
                 let is_shown = match kind {
-                    // It lists no disabled instances.
+                    // r-nacos does not list disabled instances.
                     Kind::RNacos if !it.enabled => there.all(|there| is_same(there, &it)),
                     _ => there.any(|there| is_same(there, &it)),
                 };
@@ -158,7 +161,7 @@ fn is_at(there: &Listed, it: &Instance) -> bool {
 }
 
 fn is_same(there: &Listed, it: &Instance) -> bool {
-    // r-nacos stores 32 bits.
+    // r-nacos stores the weight as a 32-bit float.
     let is_same_weight = |weight: f64| (weight - it.weight).abs() <= it.weight * f64::from(f32::EPSILON);
     there.cluster == it.cluster
         && there.weight.parse().is_ok_and(is_same_weight)

@@ -1,4 +1,4 @@
-//! Writes versions of prompts and skills to a registry with the routes of Nacos 3.2.
+//! Exports versions of prompts and skills to a registry through the Nacos 3.2 API.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ pub(super) async fn put(
         if !has_content {
             client.draft_resource(it, there.is_some()).await?;
         }
-        // Before the version is published: clients must not get a skill that is switched off.
+        // Must precede publishing the version, so that clients never get a disabled skill.
         if overwrites || all.is_empty() {
             let before = all.first().map(|there| there.settings.clone());
             set_settings(client, it, &before.unwrap_or_default()).await?;
@@ -55,7 +55,7 @@ pub(super) async fn put(
     Ok(there.map_or(Outcome::Created, |_| Outcome::Changed).into())
 }
 
-/// Why the routes cannot make this version there.
+/// Returns the reason why the API cannot create this version in the target registry, if any.
 fn obstacle(
     it: &VersionCopy,
     there: Option<&VersionCopy>,
@@ -76,7 +76,7 @@ fn obstacle(
             "version {} is still a draft in the target",
             other.version
         )),
-        // The upload would get the next number.
+        // The upload would be assigned the next version number.
         _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
             Some(format!(
                 "the newer version {} is already published in the target",
@@ -89,7 +89,7 @@ fn obstacle(
 
 async fn set_settings(client: &mut Client, it: &VersionCopy, there: &Settings) -> Result<()> {
     let wanted = &it.settings;
-    // A skill has its description in its files.
+    // The description of a skill is stored in its files.
     if it.kind == Kind::Prompt && wanted.description != there.description {
         let params = [("description", &*wanted.description)];
         client

@@ -1,4 +1,4 @@
-//! Finds what only the other registry has. Applications that go back would get it again.
+//! Finds items that only the other registry has. Applications that switch back to it would see them again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use super::accounts::with_public;
 use super::target::md5_of;
 use crate::base::ExportBase;
 
-/// The items that this server has.
+/// The items of the local server.
 #[derive(Default)]
 pub(super) struct Ours {
     names: BTreeSet<String>,
@@ -25,13 +25,13 @@ pub(super) struct Ours {
     subjects: BTreeMap<String, (Followed, Md5)>,
 }
 
-/// The two servers, and what is to be done.
+/// The two servers and the options for a scan for remote-only items.
 pub(super) struct Search<'a> {
     pub(super) own: &'a mut Client,
     pub(super) other: &'a mut Client,
     pub(super) base: &'a mut ExportBase,
     pub(super) kind: Kind,
-    /// Whether configs, betas and persistent instances that were deleted here are deleted there.
+    /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
     pub(super) prunes: bool,
     pub(super) dry_run: bool,
 }
@@ -52,7 +52,7 @@ impl Ours {
     }
 }
 
-/// Names of an item that are the same in all registries. A permission has one for each action.
+/// Returns the registry-independent names of an item. A permission has one for each action.
 fn names(item: &Item) -> Vec<String> {
     let Item::Permission(it) = item else {
         return vec![item.label()];
@@ -62,7 +62,7 @@ fn names(item: &Item) -> Vec<String> {
 }
 
 impl Search<'_> {
-    /// Names each item that is not among ours.
+    /// Reports each remote item that does not exist locally.
     pub(super) async fn run(
         mut self,
         ours: &Ours,
@@ -70,10 +70,10 @@ impl Search<'_> {
         report: &mut Report,
     ) -> Result<(), ClientError> {
         let (sender, mut receiver) = mpsc::channel(AHEAD);
-        // Only names are needed, so the cipher texts are not asked for.
+        // Only names are needed, so ciphertexts are not requested.
         let (mut reader, kind, wanted) = (self.other.clone(), self.kind, wanted.clone().decrypted(true));
         let reading = async move { running::read(&mut reader, kind, &wanted, &sender).await };
-        // Nothing is deleted before the end, because that would move the pages of the lists.
+        // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
             let mut surplus = Vec::new();
             while let Some(found) = receiver.recv().await {
@@ -122,8 +122,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Finds out by the base whether this cluster has deleted an item. Betas have no base, so the history decides for them,
-    /// and for all configs if there is none.
+    /// Uses the sync base to determine whether this cluster has deleted an item. The history is used instead for betas,
+    /// which have no sync base, and for all configs if there is no sync base.
     async fn deletion(&mut self, item: &Item) -> Result<Deletion, ClientError> {
         let base = subject(item).and_then(|(about, _)| self.base.of(&about));
         let is_unchanged = match (item, base) {
@@ -185,15 +185,15 @@ impl Search<'_> {
 
 /// Why this cluster does not have an item of the other registry.
 enum Deletion {
-    /// It never had it, as far as is known.
+    /// As far as is known, the item never existed locally.
     None,
-    /// It has deleted it.
+    /// The item was deleted locally.
     Here,
-    /// It has deleted it, and the other registry has changed it.
+    /// The item was deleted locally and changed remotely.
     Conflict,
 }
 
-/// The newest change of a config in this server's history, or of its variants.
+/// Returns the newest change of a config, or of its gray versions, in the local history.
 pub(super) async fn newest_change(
     own: &mut Client,
     key: client::Key<'_>,
@@ -201,7 +201,7 @@ pub(super) async fn newest_change(
 ) -> Result<Option<Version>, ClientError> {
     match own.history(key).await {
         Ok(changes) => Ok(changes.into_iter().find(|change| change.is_variant == is_variant)),
-        // This server does not allow the name, so it never had the config.
+        // This server does not allow the name, so the config never existed locally.
         Err(ClientError::Refused(_) | ClientError::NotFound(_)) => Ok(None),
         Err(error) => Err(error),
     }

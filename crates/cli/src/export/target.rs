@@ -1,4 +1,4 @@
-//! A registry of another maker, into which items are written one by one.
+//! The third-party registry that an export writes to, one item at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,27 +26,28 @@ pub(super) struct Target {
     pub(super) client: Client,
     pub(super) kind: Kind,
     pub(super) base: ExportBase,
-    /// The server of rnacos, for its history.
+    /// Client for the rnacos server, used to read its history.
     own: Client,
     about: About,
-    /// Whether the server has a place for prompts and skills.
+    /// Whether the target supports prompts and skills.
     holds_resources: bool,
-    /// The namespaces by id.
+    /// The namespaces by ID.
     namespaces: BTreeMap<String, client::Namespace>,
     accounts: Accounts,
     registered: Registered,
-    /// The newest config that was missing there. The variants of a config follow it.
+    /// The most recent config that was missing in the target. The gray versions of a config are exported right after
+    /// it.
     missing: Option<Name>,
 }
 
 /// Number of attempts to set the clusters of a service in Nacos 1.
 const ATTEMPTS: u32 = 5;
-/// Time that Nacos 1 usually needs to apply a change of a service.
+/// Time that Nacos 1 usually needs to apply a change to a service.
 const APPLIED_WITHIN: Duration = Duration::from_millis(500);
 
 const ANOTHER: &str = "a different version exists in the target; use --policy overwrite to replace it";
 
-/// The MD5s of this cluster and of the other registry when they last agreed.
+/// The local and remote MD5s from the last time that both sides were in sync.
 pub(super) type Base = Option<(Md5, Md5)>;
 
 type Written = Result<Imported, ClientError>;
@@ -55,7 +56,7 @@ fn refused(why: &str) -> Written {
     Ok(Imported::new(Outcome::Refused, why))
 }
 
-/// What to do with something that may exist there. `differs` is `None` if it does not.
+/// Decides what to do with an item that may exist in the target. `differs` is `None` if it does not exist.
 pub(super) fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Result<Outcome, Imported> {
     match differs {
         None => Ok(Outcome::Created),
@@ -85,7 +86,7 @@ impl Target {
             && match client.resource_names(resource::Kind::Prompt, "").await {
                 Ok(names) => names.is_some(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-                // The attempt to write one says what is wrong.
+                // The first write attempt reports the error.
                 Err(_) => true,
             };
         Ok(Target {
@@ -102,7 +103,7 @@ impl Target {
         })
     }
 
-    /// The reason for which the registry has no place for such an item.
+    /// Returns the reason why the registry cannot store this kind of item, if any.
     pub(super) fn cannot_hold(&self, item: &Item) -> Option<&'static str> {
         match item {
             Item::User(it) if !self.accounts.has_user(&it.user) => Some(
@@ -121,7 +122,7 @@ impl Target {
         }
     }
 
-    /// Writes an item, unless this is a dry run. Without a result, [`Target::settle`] has it.
+    /// Writes an item, unless this is a dry run. If no result is returned, [`Target::settle`] reports it later.
     pub(super) async fn put(
         &mut self,
         item: &Item,
@@ -146,7 +147,7 @@ impl Target {
             }
             Item::Resource(it) => {
                 match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
-                    // Permissions for the AI registry are given apart from all others.
+                    // Permissions for the AI registry are granted separately from all others.
                     Err(ClientError::NotAllowed(why)) => refused(&why),
                     done => done,
                 }
@@ -160,7 +161,7 @@ impl Target {
                 Err(Failure::NotDone(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(Imported::new(Outcome::Refused, error.to_string()))),
-            // A registry that has lost everything is no success.
+            // If the registry has lost all its data, this must not be reported as a success.
             Ok(outcome) => Ok(Some(Imported {
                 is_newer: outcome.is_newer && !self.base.is_emptied,
                 ..outcome
@@ -168,7 +169,7 @@ impl Target {
         }
     }
 
-    /// Adds the results that the registry shows only after a moment.
+    /// Adds the results that become visible in the registry only after a delay.
     pub(super) async fn settle(&mut self, report: &mut Report) -> Result<(), Failure> {
         Ok(self
             .registered
@@ -250,7 +251,7 @@ impl Target {
         Ok(drift.annotate(Imported::new(done, why)))
     }
 
-    /// The attributes that the registry has a place for.
+    /// Returns the subset of the attributes that the registry can store.
     fn kept_of(&self, all: &Attributes) -> Attributes {
         match self.kind {
             Kind::Nacos if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.release()) => {
@@ -269,7 +270,7 @@ impl Target {
         }
     }
 
-    /// Compares the attributes that the registry tells.
+    /// Compares the attributes that the registry returns.
     fn has_other_attributes(&self, there: &client::Config, wanted: &Attributes) -> bool {
         let sorted = |tags: &str| tags.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
         let counts = |name: &&str| match *name {
@@ -331,7 +332,7 @@ impl Target {
 
     async fn service(&mut self, it: &Service, overwrites: bool, dry_run: bool) -> Written {
         let there = self.client.service_settings(it.name.key()).await?;
-        // A service that exists through its instances has no settings that could be overwritten.
+        // A service that exists only implicitly, through its instances, has no settings that could be overwritten.
         let set = there
             .as_ref()
             .filter(|there| !there.is_default() || has_settings(there, it));
@@ -339,7 +340,7 @@ impl Target {
         let done = match step(differs, overwrites, "has different settings in the target") {
             Ok(done) => done,
             Err(outcome) => {
-                // Nacos does not tell the settings of clusters without instances, so they may differ.
+                // Nacos does not return the settings of clusters without instances, so they may differ.
                 let is_untold = |name| {
                     there
                         .as_ref()
@@ -368,8 +369,8 @@ impl Target {
         Ok(Imported::new(done, if is_empty { why } else { "" }))
     }
 
-    /// Nacos 1 applies a change of a service after its answer, which can undo the next change of a cluster. That is then
-    /// written again.
+    /// Nacos 1 applies a service update asynchronously, which can overwrite a subsequent cluster update. In that case
+    /// the cluster is written again.
     async fn keeps_clusters(&mut self, it: &Service) -> Result<bool, ClientError> {
         let mut wanted = it.clone();
         wanted
@@ -387,19 +388,20 @@ impl Target {
     }
 }
 
-/// The MD5 of a config there. An encrypted one has two, so one of `known` is preferred.
+/// Returns the MD5 of a remote config. An encrypted config has two, so one that is in `known` is preferred.
 pub(super) fn md5_of(there: &client::Config, known: impl IntoIterator<Item = Md5>) -> Md5 {
     let plain = Md5::of(there.content.as_bytes());
     let mut known = known.into_iter();
     known.find(|md5| there.has_md5(&md5.to_string())).unwrap_or(plain)
 }
 
-/// Whether the registry has the text of a config. If it decrypts, only the MD5 shows the cipher text.
+/// Whether the remote config has the same content. If the registry decrypts configs, only the MD5 reflects the
+/// ciphertext.
 fn has_text(there: &client::Config, it: &Config) -> bool {
     there.has_md5(&Md5::of(it.content.as_bytes()).to_string())
 }
 
-/// Whether the registry has the settings of a service, as far as it tells them.
+/// Whether the remote service has the same settings, as far as the registry returns them.
 fn has_settings(there: &ServiceSettings, it: &Service) -> bool {
     let is_same = |name: &String| there.clusters.get(name) == it.clusters.get(name);
     there.protect_threshold.total_cmp(&it.protect_threshold).is_eq()

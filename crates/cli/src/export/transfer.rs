@@ -1,4 +1,4 @@
-//! `rnacos export r-nacos FILE`: writes a transfer file, which also has what no API of r-nacos takes.
+//! `rnacos export r-nacos FILE`: writes a transfer file, which includes data that no r-nacos API accepts.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -38,14 +38,14 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    // Only its owner can read it, because it has hashes of passwords.
+    // The file is readable only by its owner, because it contains password hashes.
     let written = NamedTempFile::new_in(folder).map_err(Failure::file(folder))?;
     let mut place = file.as_os_str().to_owned();
     place.push(".unfinished");
     let place = PathBuf::from(place);
     let with_users = if how.without_users { "false" } else { "true" };
     let params = [("users", with_users), ("secrets", with_users)];
-    // The file of the backup is deleted with this value.
+    // The backup file is deleted when this value is dropped.
     let unfinished = download(&mut context.client, &params, place.clone()).await?;
     let backup = Backup::open(&place)?;
 
@@ -59,7 +59,7 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
     };
     let taking = take(receiver, written.as_file());
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
-    // If the disk is full, the source is only told that nobody listens any more.
+    // If the disk is full, the source only sees a closed channel, so this error is checked first.
     let report = taken.map_err(Failure::file(file))?;
     read?;
     drop(unfinished);

@@ -1,4 +1,4 @@
-//! What came along and what did not, line by line.
+//! Formats the import report: one line for each imported or skipped item.
 
 use migration::item::Left;
 use migration::notice::{Notices, Topic};
@@ -8,10 +8,10 @@ use super::sources::WITHOUT_MYSQL;
 use crate::Output;
 use crate::output::{counted, one_line};
 
-/// Number of names below a notice. The JSON has more.
+/// Maximum number of names shown below a notice. The JSON output has more.
 const NAMES_SHOWN: usize = 20;
 
-/// The sign of an outcome's lines, and how it is counted.
+/// Returns the line marker of an outcome, and its label in the counts.
 fn words(outcome: Outcome) -> (char, &'static str) {
     match outcome {
         Outcome::Created => ('+', "created"),
@@ -29,7 +29,7 @@ pub(crate) fn output(report: &Report, json: bool, is_dry_run: bool) -> Output {
     Output::text(report_text(report, is_dry_run))
 }
 
-/// The items, a line each, and their counts.
+/// Formats the items, one per line, and their counts.
 fn report_text(report: &Report, is_dry_run: bool) -> String {
     let mut text = String::new();
     let mut line = |sign: char, what: &str, why: &str| {

@@ -1,4 +1,4 @@
-//! Where the items come from.
+//! Import sources.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -21,14 +21,14 @@ use migration::source::{SourceError, read_blocking};
 pub(super) const WITHOUT_MYSQL: &str = "this binary was built without `import mysql`; install an rnacos package, or build with `cargo build --release \
      --features mysql`";
 
-/// What is imported.
+/// The source of an import.
 pub(super) enum Origin {
     /// A running server.
     Running(Box<Route>, Login, Kind),
-    /// A running r-nacos that gives a transfer file for this token.
+    /// A running r-nacos, and the token for downloading its transfer file.
     Backup(Box<Route>, String),
     #[cfg(feature = "mysql")]
-    /// The URL of a database, and a login that replaces the one in the URL, and the zone of its times.
+    /// A database URL, credentials that override those in the URL, and the time zone of its timestamps.
     Mysql(
         String,
         Option<migration::mysql::Login>,
@@ -115,7 +115,7 @@ impl Origin {
         })
     }
 
-    /// Checks the namespaces that are named for a running registry.
+    /// Checks the namespaces that the user selected from a running registry.
     pub(super) async fn check_namespaces(&self, wanted: &Wanted) -> Result<(), Failure> {
         let Origin::Running(route, login, _) = self else {
             return Ok(());
@@ -128,7 +128,7 @@ impl Origin {
         Ok(())
     }
 
-    /// Hands over everything, until nobody listens any more.
+    /// Sends all items to `out`, or stops early if the receiver is dropped.
     pub(super) async fn read(&self, wanted: &Wanted, out: Sender<Found>) -> Result<(), Failure> {
         let read = match self {
             Origin::Running(route, login, kind) => {
@@ -160,14 +160,14 @@ impl Origin {
             }
         };
         match read {
-            // The receiver knows why.
+            // If the receiver stopped, it reports the cause.
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
             Err(error @ SourceError::Client(ClientError::NotAllowed(_))) => Err(Failure::NotDone(format!(
                 "{self}: {error}; specify a user of the remote server with --remote-user and RNACOS_REMOTE_PASSWORD"
             ))),
             Err(error) => {
                 let (place, why) = (self.to_string(), error.to_string());
-                // Errors of files begin with their name.
+                // File errors already start with the file name.
                 let why = why.strip_prefix(&format!("{place}: ")).unwrap_or(&why);
                 Err(Failure::NotDone(format!("{place}: {why}")))
             }

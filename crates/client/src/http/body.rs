@@ -1,4 +1,4 @@
-//! The body of an answer.
+//! HTTP response bodies.
 
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
@@ -7,7 +7,7 @@ use tokio::time::timeout;
 
 use super::{HttpError, Limits, Result};
 
-/// The body of an answer, which is still being received.
+/// A response body that is still being received.
 #[derive(Debug)]
 pub struct Body {
     incoming: Incoming,
@@ -19,10 +19,10 @@ impl Body {
         Body { incoming, limits }
     }
 
-    /// The next part; `None` at the end.
+    /// The next chunk; `None` at the end.
     ///
     /// # Errors
-    /// The connection was interrupted, or nothing came for [`Limits::answer`].
+    /// The connection was interrupted, or no data arrived for [`Limits::answer`].
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         loop {
             let within = self.limits.answer;
@@ -37,10 +37,10 @@ impl Body {
         }
     }
 
-    /// Reads it into memory.
+    /// Reads the entire body into memory.
     ///
     /// # Errors
-    /// As [`Body::next`], or it is larger than [`Limits::body_bytes`].
+    /// As [`Body::next`], or the body is larger than [`Limits::body_bytes`].
     pub async fn whole(mut self) -> Result<Bytes> {
         let most = self.limits.body_bytes;
         let mut whole = BytesMut::new();

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::{HttpError, Result, Route, Url, first_success};
 
-/// Time after which the next address of a name is tried too, as RFC 8305 recommends.
+/// Delay before the next address of a host is tried in parallel, as RFC 8305 recommends.
 const HEAD_START: Duration = Duration::from_millis(250);
 
 type Sender = SendRequest<Full<Bytes>>;
@@ -26,7 +26,7 @@ pub(super) async fn connect(route: &Route) -> Result<Sender> {
     in_time(route, Box::pin(connect_without_timeout(route))).await
 }
 
-/// Opens a connection for gRPC. It does not pass the proxy, since proxies seldom allow other ports than those of the web.
+/// Opens a connection for gRPC. It bypasses the proxy, because proxies rarely allow ports other than the web ports.
 #[cfg(feature = "grpc")]
 pub(crate) async fn open_for_http2(
     route: &Route,
@@ -86,15 +86,15 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     }
 }
 
-/// Connects to the first allowed address of the server that answers.
+/// Connects to the first allowed address of the server that responds.
 async fn open(route: &Route) -> Result<TcpStream> {
     open_with(route, resolve, connect_to).await
 }
 
-/// Connects to the first address of a host that answers. The caller limits the time.
+/// Connects to the first address of a host that responds. The caller applies the timeout.
 ///
 /// # Errors
-/// The host has no address, or all refuse.
+/// The host has no address, or all addresses refuse the connection.
 pub async fn open_socket(host: &str, port: u16) -> io::Result<TcpStream> {
     first_answering(resolve(host.to_owned(), port).await?, connect_to).await
 }
@@ -109,8 +109,8 @@ async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-/// As [`open`], with other ways to resolve names and to connect. The name is resolved once. Each of its addresses is checked,
-/// and exactly the checked one is connected to.
+/// Like [`open`], with custom functions to resolve and to connect. The name is resolved once. Each address is checked,
+/// and the connection goes to exactly the checked address.
 async fn open_with<Socket, Resolved, Opened>(
     route: &Route,
     resolve: impl FnOnce(String, u16) -> Resolved,
@@ -132,7 +132,8 @@ where
     opened.map_err(|error| unreachable(url, error.to_string()))
 }
 
-/// IPv4 and IPv6 take turns, because a network that loses the packets of one address often loses all of its family.
+/// Alternates between IPv4 and IPv6, because a network that drops packets for one address often drops them for the
+/// entire address family.
 async fn first_answering<Socket, Opened>(
     mut addresses: Vec<SocketAddr>,
     connect: impl Fn(SocketAddr) -> Opened,
@@ -155,7 +156,7 @@ where
     })
 }
 
-/// Asks the proxy for a connection to the server.
+/// Requests a tunnel to the server from the proxy.
 async fn tunnel(
     socket: TcpStream,
     url: &Url,
@@ -225,8 +226,8 @@ mod tests {
         "64:ff9b::a9fe:a9fe",
     ];
 
-    /// The addresses that would be connected to if the name in a URL had these. The test resolves the name, and notes each
-    /// address instead of connecting.
+    /// The addresses that would be contacted if the URL's host resolved to `has`. The test stubs name resolution and
+    /// records each address instead of connecting.
     async fn contacted(has: &[&str]) -> (Vec<String>, HttpError) {
         let guard = Guard::default();
         let route = Route {

@@ -1,4 +1,4 @@
-//! Tries several ways to the same goal, without waiting long for one that is silent (RFC 8305, section 5).
+//! Races staggered attempts, so that an unresponsive one causes only a short delay (RFC 8305, section 5).
 
 use std::time::Duration;
 
@@ -6,11 +6,11 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
-/// Returns the result of the first attempt that succeeds, and cancels the others. The next attempt begins when one has failed,
-/// or after `head_start`. Earlier ones go on meanwhile, so a slow one can still win.
+/// Returns the result of the first successful attempt and cancels the others. The next attempt starts when one fails,
+/// or after `head_start`. Earlier attempts continue, so a slow one can still win.
 ///
 /// # Errors
-/// All have failed. Their errors are in the order of time.
+/// All attempts failed. The errors are in chronological order.
 pub async fn first_success<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
     head_start: Duration,
@@ -34,7 +34,8 @@ mod tests {
 
     use super::*;
 
-    /// The outcome and its second, for attempts that take so many seconds and then succeed or not.
+    /// Returns the outcome and the elapsed seconds. Each attempt is given as its duration in seconds and whether it
+    /// succeeds.
     async fn race(attempts: &[(u64, bool)]) -> (Result<usize, Vec<usize>>, u64) {
         let begin = Instant::now();
         let attempts = attempts

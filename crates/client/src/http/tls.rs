@@ -1,4 +1,4 @@
-//! TLS of the client: which authorities it trusts, and the certificate by which a server knows it.
+//! Client-side TLS: trusted CA certificates and the client certificate.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -19,11 +19,12 @@ use engine::error::with_causes;
 /// PEM files for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// Authorities that sign the server's certificate, or that certificate itself; by default what this machine trusts.
+    /// CA certificates that sign the server's certificate, or that certificate itself. Defaults to the system trust
+    /// store.
     pub authorities: Option<PathBuf>,
-    /// Certificate of the client, for servers that ask for one.
+    /// Client certificate, for servers that request one.
     pub certificate: Option<PathBuf>,
-    /// Key of that certificate. By default, it is in the same file.
+    /// Private key of the client certificate. By default, it is read from the certificate file.
     pub key: Option<PathBuf>,
 }
 
@@ -31,7 +32,7 @@ impl TlsFiles {
     /// The paths of certificate and key, if the client has a certificate.
     ///
     /// # Errors
-    /// There is a key, and no certificate.
+    /// A key is given without a certificate.
     pub fn of_client(&self) -> Result<Option<(&Path, &Path)>> {
         match (&self.certificate, &self.key) {
             (None, None) => Ok(None),
@@ -41,7 +42,8 @@ impl TlsFiles {
     }
 }
 
-/// Settings for TLS connections. The files are read once, so work that takes long does not depend on their later contents.
+/// Settings for TLS connections. The files are read once, so long-running work is not affected by later changes to
+/// them.
 #[derive(Clone)]
 pub struct Tls {
     files: TlsFiles,
@@ -59,7 +61,7 @@ impl Tls {
     /// Reads the files.
     ///
     /// # Errors
-    /// There are no usable authorities, or certificate and key cannot be used.
+    /// There are no valid CA certificates, or the client certificate or key is invalid.
     pub fn new(files: &TlsFiles) -> Result<Tls> {
         let trust = trust(files)?;
         let config = ClientConfig::builder()
@@ -86,23 +88,23 @@ impl Tls {
         })
     }
 
-    /// The settings, for connections of other protocols.
+    /// The rustls configuration, for connections that use other protocols.
     pub fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(self.connector.config())
     }
 
-    /// As [`Tls::config`], for a library that cannot pass this address on as the name of the server. The certificate must
-    /// have the address, whatever name the library passes.
+    /// Like [`Tls::config`], for a library that cannot pass this IP address as the server name. The certificate must
+    /// match the address, regardless of the name that the library passes.
     pub fn config_for(&self, address: IpAddr) -> Arc<ClientConfig> {
         let mut config = ClientConfig::clone(self.connector.config());
-        // Sessions are remembered by that other name.
+        // Sessions would be cached under the name that the library passes.
         config.resumption = Resumption::disabled();
         let trust = self.trust.only(address.into());
         config.dangerous().set_certificate_verifier(Arc::new(trust));
         Arc::new(config)
     }
 
-    /// The same settings, which ask the server for HTTP/2.
+    /// The same settings, negotiating HTTP/2.
     #[cfg(feature = "grpc")]
     pub(super) fn for_http2(&self) -> Tls {
         let mut config = ClientConfig::clone(self.connector.config());

@@ -1,7 +1,8 @@
 //! Decides whether the certificate of a server is trusted.
 //!
-//! It is if a trusted authority has signed it, or if it is itself among the trusted certificates. rustls alone refuses the
-//! second case for what `openssl req -x509` makes: that is marked as an authority, and often names its host only as `CN`.
+//! A certificate is trusted if a trusted CA signed it, or if it is itself among the trusted certificates. rustls alone
+//! rejects the second case for the output of `openssl req -x509`, which is marked as a CA and often names its host only
+//! in `CN`.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use x509_cert::ext::pkix::SubjectAltName;
 pub(super) struct Trust {
     authorities: Arc<WebPkiServerVerifier>,
     certificates: Arc<[CertificateDer<'static>]>,
-    /// The name that the server must have, in place of that of the connection.
+    /// The required server name, which overrides that of the connection.
     name: Option<ServerName<'static>>,
 }
 
@@ -99,7 +100,7 @@ impl ServerCertVerifier for Trust {
     }
 }
 
-/// What remains to be checked of a certificate that is trusted itself.
+/// The remaining checks for a directly trusted certificate: validity period and name.
 fn check_time_and_name(
     shown: &CertificateDer<'_>,
     decoded: &Certificate,

@@ -10,37 +10,36 @@ use super::{HttpError, Result};
 /// Address of a server, from an `http` or `https` URL.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
-    /// Whether it is reached over TLS.
+    /// Whether the server is reached over TLS.
     pub is_tls: bool,
     /// Name or address; IPv6 addresses without brackets.
     pub host: String,
     /// Port.
     pub port: u16,
-    /// Beginning of all paths of the server, without a slash at the end.
+    /// Path prefix of the server, without a trailing slash.
     pub prefix: String,
-    /// Name and password before an `@`. The client sends only those of a proxy by itself.
+    /// Credentials before the `@`. The client automatically sends only those of a proxy.
     pub login: Option<UrlLogin>,
 }
 
-/// Name and password in a URL, without their escapes, and with a colon between them. The second field has them
-/// as written, if that differs.
+/// Credentials in a URL, percent-decoded, as `name:password`. The second field is the undecoded form, if it differs.
 #[derive(Clone, PartialEq, Eq)]
 pub struct UrlLogin(Vec<u8>, Option<String>);
 
 impl UrlLogin {
-    /// The login as it is written in the URL, if that has escapes.
+    /// The credentials as written in the URL, if they contain escapes.
     pub(super) fn undecoded(&self) -> Option<UrlLogin> {
         Some(UrlLogin(self.1.clone()?.into_bytes(), None))
     }
 
-    /// Both parts. A name has no colon.
+    /// Username and password. The username contains no colon.
     pub(crate) fn name_and_password(&self) -> (String, String) {
         let both = String::from_utf8_lossy(&self.0);
         let (name, password) = both.split_once(':').unwrap_or((&both, ""));
         (name.to_owned(), password.to_owned())
     }
 
-    /// The value of a header for the scheme Basic (RFC 7617).
+    /// The header value for Basic authentication (RFC 7617).
     pub fn basic(&self) -> HeaderValue {
         let value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(&self.0)));
         let mut value = value.expect("base64 is allowed in headers");
@@ -53,7 +52,7 @@ impl std::fmt::Debug for Url {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let scheme = if self.is_tls { "https" } else { "http" };
         match self.prefix.rsplit_once('@') {
-            // A password with a slash in it has ended up in the host and the path.
+            // A password that contains a slash has been parsed as part of the host and the path.
             Some((_, public)) => write!(f, "{scheme}://{public}"),
             None => write!(f, "{scheme}://{}{}", self.authority(), self.prefix),
         }
@@ -61,17 +60,17 @@ impl std::fmt::Debug for Url {
 }
 
 impl Url {
-    /// Parses a URL. A text without a scheme means `http`. The default port is 80, or 443 with TLS.
+    /// Parses a URL. The default scheme is `http`. The default port is 80, or 443 with TLS.
     ///
     /// # Errors
-    /// The text is not an HTTP URL.
+    /// The string is not an HTTP URL.
     pub fn parse(text: &str) -> Result<Url> {
         Url::parse_with_port(text, 80)
     }
 
     /// As [`Url::parse`], with another default port for `http`.
     pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
-        // A password must not get into messages.
+        // Error messages must not contain the password.
         let wrong = || HttpError::NotUrl(domain::model::without_login(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let is_tls = scheme.eq_ignore_ascii_case("https");
@@ -81,8 +80,8 @@ impl Url {
             return Err(wrong());
         }
         let (rest, zone) = split_zone(rest);
-        // For `http` the parser follows browsers: it forgets port 80, and refuses hosts such as `nacos.1`. For a scheme
-        // that it does not know it does neither. Each `%` is escaped, so that decoding gives the parts as written.
+        // For `http` the parser behaves like browsers: it drops port 80 and rejects hosts such as `nacos.1`. It does
+        // neither for an unknown scheme. Each `%` is escaped, so that decoding yields the parts as written.
         let url = url::Url::parse(&format!("server://{}", rest.replace('%', "%25"))).map_err(|_| wrong())?;
         let as_written = |part| percent_decode_str(part).decode_utf8_lossy().into_owned();
         let host = url
@@ -104,8 +103,8 @@ impl Url {
         })
     }
 
-    /// The value of the header `Host`. As in browsers, it has no default port: some servers make their own name of it. The
-    /// zone of an address means nothing to another machine (RFC 6874, section 4).
+    /// The value of the `Host` header. As in browsers, the default port is omitted, because some servers derive their
+    /// own name from the header. The zone of an address is meaningless to another machine (RFC 6874, section 4).
     pub(crate) fn host_header(&self) -> String {
         let host = self.host.split('%').next().unwrap_or_default();
         let host = if host.contains(':') {
@@ -129,7 +128,7 @@ impl Url {
     }
 }
 
-/// Takes the zone out of an address such as `[fe80::1%eth0]:8848`. The parser does not know zones.
+/// Splits the zone off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
 fn split_zone(text: &str) -> (String, &str) {
     let server = text.split(['/', '?', '#']).next().unwrap_or_default();
     let host = server.rfind('@').map_or(0, |at| at + 1);

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
-/// Prefix of all tokens, so that people and secret scanners recognise one.
+/// Prefix of all tokens, so that users and secret scanners can recognise them.
 const PREFIX: &str = "rnacos_";
 
 /// SHA-256 of a token.
@@ -24,14 +24,14 @@ impl fmt::Debug for TokenHash {
 }
 
 impl TokenHash {
-    /// Hash of a token sent by a client; `None` if the text is not an API token.
+    /// Hashes a token sent by a client; `None` if the string is not an API token.
     pub fn of(token: &str) -> Option<TokenHash> {
         token
             .starts_with(PREFIX)
             .then(|| TokenHash(Sha256::digest(token).into()))
     }
 
-    /// Reads the stored form.
+    /// Decodes a stored hash.
     pub fn stored(bytes: &[u8]) -> Option<TokenHash> {
         bytes.try_into().ok().map(TokenHash)
     }
@@ -42,7 +42,7 @@ pub(super) fn named(name: &str) -> String {
     format!("{NAMED}{name}")
 }
 
-/// The name of the token that appears under this user name; empty for a user.
+/// Extracts the token name from the user name of a token; empty for a regular user.
 pub fn name_of(named: &str) -> &str {
     named.strip_prefix(NAMED).unwrap_or_default()
 }
@@ -61,11 +61,11 @@ pub struct ApiToken {
     pub hash: TokenHash,
     /// The role whose permissions the token has.
     pub role: Arc<str>,
-    /// Time of expiry, ms since the epoch.
+    /// Expiry time, as Unix time in milliseconds.
     pub expires_ms: i64,
-    /// Time of creation, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// The user who created it.
+    /// The user who created the token.
     pub creator: Arc<str>,
 }
 

@@ -1,60 +1,60 @@
-//! Users who log in with an account of the company: one in an LDAP directory, or one at an identity provider.
+//! Users who log in with an external account, from an LDAP directory or an identity provider.
 //!
-//! Who somebody is comes from there, and what he may do is decided here. An account is known by its lasting id, so a new
-//! name there changes nothing here. Its groups give roles by the settings of the nodes ([`CompanyUser::roles`]). They are
-//! a part of the user and no bindings: each login replaces them.
+//! The external source authenticates the user, and this cluster decides the permissions. An account is identified by
+//! its stable ID, so renaming it at the source has no effect. The node settings map its groups to roles
+//! ([`CompanyUser::roles`]). These roles are stored with the user, not as role bindings, and each login replaces them.
 //!
-//! A user logs in either with a password here or with an account of the company. With both, the roles of a former login
-//! there would stay valid for logins with the password.
+//! A user logs in either with a local password or with an external account. If both were allowed, the roles from an
+//! earlier external login would stay valid for password logins.
 
 use std::sync::Arc;
 
 use super::directory::{Directory, DirectoryChange, DirectoryRefusal, ENTRIES_MAX, User};
 use super::password::PasswordHash;
 
-/// Maximum number of roles that the groups of an account give.
+/// Maximum number of roles mapped from the groups of an account.
 pub const MAPPED_ROLES_MAX: usize = 1_000;
 
-/// Source of the accounts in the LDAP directory. Those of a provider have its address.
+/// Source name of LDAP accounts. Accounts of an identity provider use the provider's URL.
 pub const LDAP: &str = "ldap";
 
-/// An account in a directory or at a provider.
+/// An account in an LDAP directory or at an identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Account {
-    /// [`LDAP`], or the address of the provider.
+    /// [`LDAP`], or the URL of the identity provider.
     pub source: Arc<str>,
-    /// Lasting id of the account there.
+    /// Stable ID of the account at its source.
     pub id: Arc<str>,
-    /// Present name there, for people.
+    /// Current name of the account at its source, for display.
     pub name: Arc<str>,
 }
 
-/// What the newest login with an account of the company has told.
+/// Data from the latest login with an external account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompanyUser {
     /// The account.
     pub account: Account,
-    /// Roles that its groups give, ascending.
+    /// Roles mapped from the account's groups, in ascending order.
     pub roles: Arc<[Arc<str>]>,
-    /// The provider has not told the groups, so there are no roles.
+    /// The provider did not report the groups, so no roles are mapped.
     pub lacks_groups: bool,
-    /// Time of the newest login that was stored, ms since the epoch; 0 before the first.
+    /// Time of the latest stored login, as Unix time in milliseconds; 0 before the first login.
     pub login_ms: i64,
-    /// The directory has since said that the account is gone or disabled. From feature level 4 on.
+    /// The LDAP directory has since reported the account as deleted or disabled. Requires feature level 4.
     pub has_left: bool,
 }
 
-/// A login with an account of the company.
+/// A login with an external account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompanyLogin {
-    /// Name of a new user, in lower case. If the account has a user already, that one keeps its name.
+    /// Name for a new user, in lower case. If the account already has a user, that user keeps its name.
     pub user: Box<str>,
-    /// The account and its roles, as the company reports them at this login.
+    /// The account and its roles, as reported by the source at this login.
     pub company: CompanyUser,
 }
 
 impl CompanyUser {
-    /// True if a login has told the same, and need not be stored.
+    /// Returns whether `other` has the same data, so that the login need not be stored.
     pub fn is_same(&self, other: &CompanyUser) -> bool {
         (&self.account, &self.roles, self.lacks_groups) == (&other.account, &other.roles, other.lacks_groups)
             && self.has_left == other.has_left
@@ -67,9 +67,9 @@ impl Directory {
         self.accounts.get(source)?.get(id)
     }
 
-    /// Where a user logs in: [`LDAP`] or the address of a provider. `None` for a password here.
+    /// Login source of a user: [`LDAP`] or the URL of a provider. `None` for a local password.
     pub fn source_of(&self, user: &str) -> Option<&Arc<str>> {
-        // Most clusters have no such users, and this is asked for every change of a config.
+        // Fast path: most clusters have no external users, and this is called for every config change.
         if self.accounts.is_empty() {
             return None;
         }
@@ -82,7 +82,8 @@ impl Directory {
         login: &CompanyLogin,
         index: u64,
     ) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        // The first administrator has a password here. Otherwise whoever comes first could become it.
+        // The first administrator must have a local password. Otherwise the first external user to log in could become
+        // administrator.
         if !self.has_begun() {
             return Err(DirectoryRefusal::NotBegun);
         }
@@ -124,7 +125,7 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
-    /// Notes a login that has told nothing new, or without `login_ms` that the account is gone or disabled.
+    /// Records a login without changes or, if `login_ms` is `None`, that the account is deleted or disabled.
     pub(super) fn company_answer(
         &self,
         account: &Account,
@@ -144,7 +145,7 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
-    /// Lets a user log in with an account of the company from now on, and no longer with a password.
+    /// Links a user to an external account and disables its password.
     pub(super) fn link(
         &self,
         user: &str,
@@ -172,7 +173,7 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
-    /// Locks a user, which ends the tokens, or unlocks it.
+    /// Locks or unlocks a user. Locking revokes the user's tokens.
     pub(super) fn lock_user(
         &self,
         user: &str,

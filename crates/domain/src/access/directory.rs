@@ -30,14 +30,14 @@ pub struct User {
     pub created: u64,
     /// Tokens issued before this log index are invalid. A new password raises it.
     pub tokens_since: u64,
-    /// Account of the company that the user logs in with. There is no password then.
+    /// External account that the user logs in with. Such a user has no password.
     pub company: Option<Arc<CompanyUser>>,
-    /// A locked user can do nothing.
+    /// A locked user has no access.
     pub locked: bool,
 }
 
 impl User {
-    /// A user who was created at this log index.
+    /// Creates a user at this log index.
     pub(super) fn new(password: PasswordHash, index: u64) -> User {
         User {
             password,
@@ -48,7 +48,7 @@ impl User {
         }
     }
 
-    /// Whether the user is not locked, and the company has not said that the account is gone or disabled.
+    /// Whether the user is not locked and its external account is not known to be deleted or disabled.
     pub fn is_active(&self) -> bool {
         !self.locked && self.company.as_ref().is_none_or(|company| !company.has_left)
     }
@@ -57,7 +57,7 @@ impl User {
 /// A requested change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
-    /// Creates the first administrator. Refused if the cluster has ever had one.
+    /// Creates the first administrator. Rejected if the cluster has ever had one.
     Begin {
         /// Name of the user.
         user: Box<str>,
@@ -82,14 +82,14 @@ pub enum Edit {
     },
     /// Deletes a user and its role bindings.
     DeleteUser(Box<str>),
-    /// Gives a role to a user. A role exists as soon as a user has it.
+    /// Binds a role to a user. A role exists as soon as a user has it.
     Bind {
         /// The role.
         role: Box<str>,
         /// The user.
         user: Box<str>,
     },
-    /// Takes a role from a user.
+    /// Removes a role from a user.
     Unbind {
         /// The role.
         role: Box<str>,
@@ -104,9 +104,9 @@ pub enum Edit {
         role: Box<str>,
         /// Pattern of the form `namespace:group:type/name`, with `*` as a wildcard.
         resource: Box<str>,
-        /// What is allowed.
+        /// The allowed actions.
         actions: Actions,
-        /// The settings of the nodes give the role to groups of the company, so it exists even if nobody has it yet.
+        /// The node settings map external groups to this role, so it exists even if no user has it yet.
         is_mapped: bool,
     },
     /// Revokes a permission. Without such a permission nothing changes.
@@ -131,36 +131,36 @@ pub enum Edit {
     },
     /// Revokes an API token. Without such a token nothing changes.
     RevokeToken(Box<str>),
-    /// Changes the secrets that sign tokens.
+    /// Changes the token signing secrets.
     ChangeSecrets(SecretsChange),
-    /// Deletes the former secrets whose time is over by then, seconds since the epoch.
+    /// Deletes the former secrets that have expired by this Unix time, in seconds.
     ForgetSecrets(u64),
-    /// Somebody has logged in with an account of the company, for the first time or with other roles.
+    /// Records the first login of an external account, or a login with changed roles.
     CompanyLogin(CompanyLogin),
-    /// Lets a user log in with an account of the company from now on, and no longer with a password.
+    /// Links a user to an external account and disables its password.
     Link {
         /// The user.
         user: Box<str>,
         /// The account.
         account: Account,
     },
-    /// Notes what the company has said of an account whose roles stay as they are. Needs feature level 4.
+    /// Records the status of an external account without changing its roles. Requires feature level 4.
     CompanyAnswer {
         /// The account.
         account: Account,
-        /// Time of a login, ms since the epoch; `None`: the account is gone or disabled.
+        /// Login time, as Unix time in milliseconds; `None` if the account is deleted or disabled.
         login_ms: Option<i64>,
     },
     /// Locks or unlocks a user.
     LockUser {
         /// The user.
         user: Box<str>,
-        /// Locked: no login, and the tokens end.
+        /// Whether to lock the user, which blocks logins and revokes its tokens.
         locked: bool,
     },
 }
 
-/// Reason why an edit is refused. Nothing was changed.
+/// Reason why an edit is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DirectoryRefusal {
     /// The user, binding or secret already exists.
@@ -184,7 +184,7 @@ pub enum DirectoryRefusal {
     /// The user is locked.
     #[error("the user is locked")]
     Locked,
-    /// Another user has the name, in any case of its letters.
+    /// Another user has the same name, ignoring case.
     #[error("the username is already in use")]
     NameTaken,
     /// The cluster has no administrator yet.
@@ -197,7 +197,7 @@ pub enum DirectoryRefusal {
 pub enum DirectoryChange {
     /// The new data of a user; `None` for a deleted one.
     User(Arc<str>, Option<User>),
-    /// A role was given to a user or taken away.
+    /// A role binding was added or removed.
     Binding {
         /// The role.
         role: Arc<str>,
@@ -225,7 +225,7 @@ pub enum DirectoryChange {
     LoginsRequired(bool),
     /// The new data of an API token; `None` for a revoked one.
     Token(Arc<str>, Option<ApiToken>),
-    /// The secrets besides the one of the cluster.
+    /// The signing secrets other than the cluster's own.
     Secrets(Arc<TokenSecrets>),
     /// See [`Directory::revision`].
     Revision(u64),
@@ -253,15 +253,15 @@ pub struct Directory {
     tokens: HashMap<Arc<str>, Arc<ApiToken>>,
     /// Names of the tokens as users (see [`api_token`](super::api_token)), by the hash of the token.
     token_names: HashMap<TokenHash, Arc<str>>,
-    /// Names of the users who log in with accounts of the company, by source and id of the account.
+    /// Names of the users with external accounts, by source and account ID.
     pub(super) accounts: HashMap<Arc<str>, Arc<NamesById>>,
 }
 
-/// Names of users by the id of their account.
+/// User names by account ID.
 type NamesById = HashMap<Arc<str>, Arc<str>>;
 
 impl Directory {
-    /// Determines the changes made by `edit`, whose log entry has this index.
+    /// Computes the changes that result from `edit`, whose log entry has this index.
     ///
     /// # Errors
     /// See [`DirectoryRefusal`].
@@ -373,7 +373,7 @@ impl Directory {
         Ok(vec![DirectoryChange::Token(name.into(), Some(token.clone()))])
     }
 
-    /// Sets the password. From then on the user logs in with it, and no longer with an account of the company.
+    /// Sets the password and unlinks the user's external account, if any.
     fn set_password(
         &self,
         user: &str,
@@ -413,13 +413,13 @@ impl Directory {
         Ok(vec![binding(role, user, true)])
     }
 
-    /// Refuses a change after which this user could not be an administrator any more, if there is no other.
+    /// Rejects a change that would remove this user as the last administrator.
     pub(super) fn keeps_an_administrator_without(&self, user: &str) -> Result<(), DirectoryRefusal> {
         self.keeps_an_administrator(ADMINISTRATOR, |one| one != user)
     }
 
-    /// Refuses a change that would leave no administrator. `stays` returns whether a user keeps the role. Only those count
-    /// who can log in here, whatever happens to the directory or provider of the company.
+    /// Rejects a change that would leave no administrator. `stays` returns whether a user keeps the role. Only users
+    /// who can log in without the LDAP directory or identity provider count.
     fn keeps_an_administrator(
         &self,
         role: &str,
@@ -502,7 +502,7 @@ impl Directory {
         self.secret.as_ref()
     }
 
-    /// Further secrets whose tokens are accepted.
+    /// Additional secrets whose tokens are accepted.
     pub fn secrets(&self) -> &Arc<TokenSecrets> {
         &self.secrets
     }
@@ -512,7 +512,8 @@ impl Directory {
         self.users.get(name)
     }
 
-    /// A number that tells a user or an API token from a deleted one of the same name; 0 if the name has no account.
+    /// A number that distinguishes a user or API token from a deleted one of the same name; 0 if the name has no
+    /// account.
     pub fn account_id(&self, name: &str) -> u64 {
         let of_token = || {
             self.token_named(name)
@@ -524,22 +525,22 @@ impl Directory {
             .unwrap_or_default()
     }
 
-    /// A user with the name as it is stored.
+    /// Returns a user together with its stored name.
     pub(super) fn user_with_name(&self, name: &str) -> Option<(&Arc<str>, &Arc<User>)> {
         self.users.get_key_value(name)
     }
 
-    /// Returns whether the user has the role [`ADMINISTRATOR`], given here or by groups of the company.
+    /// Returns whether the user has the role [`ADMINISTRATOR`], bound directly or mapped from external groups.
     pub fn is_administrator(&self, user: &str) -> bool {
         self.has_role(user, ADMINISTRATOR)
     }
 
-    /// Returns whether the user must stay an administrator, because there is no other who can log in here.
+    /// Returns whether the user is the last administrator who can log in locally, and so must keep the role.
     pub fn is_last_administrator(&self, user: &str) -> bool {
         self.keeps_an_administrator_without(user).is_err()
     }
 
-    /// Returns whether the user was given this role here.
+    /// Returns whether this role is bound directly to the user.
     pub fn is_given(&self, user: &str, role: &str) -> bool {
         self.roles.get(user).is_some_and(|roles| roles.contains(role))
     }
@@ -609,13 +610,13 @@ impl Directory {
         self.tokens.get(name).map(AsRef::as_ref)
     }
 
-    /// The API token with this hash, and its name as a user.
+    /// The API token with this hash, and its user name.
     pub fn token_by(&self, hash: &TokenHash) -> Option<(&Arc<str>, &ApiToken)> {
         let named = self.token_names.get(hash)?;
         Some((named, self.token_named(named)?))
     }
 
-    /// The API token with this name as a user.
+    /// The API token that appears under this user name.
     pub fn token_named(&self, named: &str) -> Option<&ApiToken> {
         self.token(name_of(named))
     }
@@ -651,7 +652,7 @@ impl Directory {
         })
     }
 
-    /// All roles of a user: those given here, then those that groups of the company give.
+    /// All roles of a user: those bound directly, then those mapped from external groups.
     pub fn roles_of(&self, user: &str) -> impl Iterator<Item = &str> {
         let given = self.roles.get(user);
         let mapped = self
@@ -660,20 +661,20 @@ impl Directory {
         self.given_roles(user).chain(mapped)
     }
 
-    /// Whether a role is among all roles of a user.
+    /// Whether a user has a role, bound directly or mapped.
     pub fn has_role(&self, user: &str, role: &str) -> bool {
         self.roles_of(user).any(|own| own == role)
     }
 
-    /// The roles that were given to a user here.
+    /// The roles bound directly to a user.
     pub fn given_roles(&self, user: &str) -> impl Iterator<Item = &str> {
         let given = self.roles.get(user).into_iter();
         given.flat_map(|roles| roles.iter()).map(AsRef::as_ref)
     }
 
-    /// The roles that groups of the company give to a user.
+    /// The roles mapped from the external groups of a user.
     pub fn mapped_roles(&self, user: &str) -> impl Iterator<Item = &str> {
-        // Most clusters have no such users, and this is asked for every request.
+        // Fast path: most clusters have no external users, and this is called for every request.
         let user = if self.accounts.is_empty() {
             None
         } else {

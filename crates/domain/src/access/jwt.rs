@@ -1,22 +1,23 @@
-//! The form of JSON web tokens (RFC 7515, 7519): those of this cluster, and those of identity providers.
+//! Encoding and parsing of JSON Web Tokens (RFC 7515, 7519), issued by this cluster or by identity providers.
 //!
-//! IMPORTANT: nothing here checks a signature. The caller's key decides how that is done, never the token. Otherwise a token
-//! could name the algorithm `none`, or `HS256` with a public key as the secret, and anybody could sign it.
+//! IMPORTANT: this module does not verify signatures. The caller's key determines the algorithm, never the token.
+//! Otherwise an attacker could forge a token by specifying the algorithm `none`, or `HS256` with a public key as the
+//! secret.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-/// Maximum length of a token, bytes.
+/// Maximum length of a token, in bytes.
 const BYTES_MAX: usize = 64 << 10;
 
-/// A token whose signature was not checked.
+/// A token whose signature has not been verified.
 #[derive(Debug)]
 pub struct Jwt<'t> {
-    /// What it says of its signature.
+    /// The header, which describes the signature.
     pub header: JwtHeader,
-    /// The text that is signed.
+    /// The signing input.
     pub signed: &'t [u8],
     /// The signature.
     pub signature: Vec<u8>,
@@ -26,18 +27,18 @@ pub struct Jwt<'t> {
 /// The header of a token.
 #[derive(Debug, Deserialize)]
 pub struct JwtHeader {
-    /// Algorithm of the signature.
+    /// Signature algorithm.
     pub alg: String,
-    /// Id of the key.
+    /// Key ID.
     pub kid: Option<String>,
-    /// Kind of the token.
+    /// Token type.
     pub typ: Option<String>,
-    /// Extensions that a reader must understand. This one understands none.
+    /// Critical extensions, which a recipient must understand. None is supported.
     crit: Option<IgnoredAny>,
 }
 
 impl<'t> Jwt<'t> {
-    /// Splits a token into its parts. `None` if the text is not a token.
+    /// Splits a token into its parts. `None` if the string is not a token.
     pub fn parse(token: &'t str) -> Option<Jwt<'t>> {
         if token.len() > BYTES_MAX {
             return None;
@@ -53,13 +54,13 @@ impl<'t> Jwt<'t> {
         })
     }
 
-    /// The claims. `None` if they do not have this form.
+    /// Deserializes the claims. `None` if they do not match `T`.
     pub fn claims<T: DeserializeOwned>(&self) -> Option<T> {
         decoded(self.claims)
     }
 }
 
-/// Makes a token. `sign` returns the signature of a text by this algorithm.
+/// Encodes a token. `sign` must sign its input with `algorithm`.
 pub(super) fn encode(algorithm: &str, claims: &impl Serialize, sign: impl Fn(&[u8]) -> Vec<u8>) -> String {
     let header = format!(r#"{{"typ":"JWT","alg":"{algorithm}"}}"#);
     let claims = serde_json::to_string(claims).expect("strings and numbers always serialize to JSON");

@@ -1,4 +1,4 @@
-//! Passwords and their hashes. The hashes are made with bcrypt, as in Nacos.
+//! Passwords and their hashes. Hashing uses bcrypt, as in Nacos.
 
 use std::fmt;
 
@@ -10,13 +10,13 @@ const COST: u32 = 10;
 /// Maximum cost of a hash from another registry: about a second on one core.
 const IMPORTED_COST_MAX: u32 = 14;
 
-/// bcrypt ignores all further bytes, so longer passwords are refused instead of being truncated silently.
+/// bcrypt ignores any additional bytes, so longer passwords are rejected instead of being truncated silently.
 const BYTES_MAX: usize = 72;
 
 /// Minimum length of a new password in characters.
 const LENGTH_MIN: usize = 8;
 
-/// Passwords that are always refused: the defaults of Nacos and r-nacos, and the most common guesses.
+/// Passwords that are always rejected: the defaults of Nacos and r-nacos, and the most common guesses.
 const WELL_KNOWN: &[&str] = &[
     "nacos",
     "admin",
@@ -30,26 +30,26 @@ const WELL_KNOWN: &[&str] = &[
     "adminadmin",
 ];
 
-/// A bcrypt hash. Its text must not be shown to anybody.
+/// A bcrypt hash. It must never be displayed or logged.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PasswordHash(Box<str>);
 
 /// Reason why a password cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordError {
-    /// It is empty or consists of white space.
+    /// The password is empty or contains only whitespace.
     #[error("the password is empty")]
     Empty,
-    /// It is longer than bcrypt supports.
+    /// The password is longer than bcrypt supports.
     #[error("the password is longer than {BYTES_MAX} bytes")]
     TooLong,
-    /// It has fewer than 8 characters.
+    /// The password has fewer than 8 characters.
     #[error("the password is shorter than {LENGTH_MIN} characters")]
     TooShort,
-    /// It is a well-known password.
+    /// The password is well known.
     #[error("the password is too common")]
     WellKnown,
-    /// It is not a usable hash.
+    /// The hash is invalid or unsupported.
     #[error("the password hash must be a bcrypt hash with a cost of at most {IMPORTED_COST_MAX}")]
     Hash,
     /// The operating system returned no random numbers.
@@ -58,10 +58,10 @@ pub enum PasswordError {
 }
 
 impl PasswordHash {
-    /// Hashes a password. Takes about 50 ms of processor time.
+    /// Hashes a password. Takes about 50 ms of CPU time.
     ///
     /// # Errors
-    /// It is empty or too long.
+    /// The password is empty or too long.
     pub fn of(password: &str) -> Result<PasswordHash, PasswordError> {
         PasswordHash::check_size(password)?;
         let hash = bcrypt::hash(password, COST).map_err(|_cause| PasswordError::NoRandom)?;
@@ -71,7 +71,7 @@ impl PasswordHash {
     /// Checks whether a password can be hashed.
     ///
     /// # Errors
-    /// It is empty or too long.
+    /// The password is empty or too long.
     pub fn check_size(password: &str) -> Result<(), PasswordError> {
         if password.trim().is_empty() {
             return Err(PasswordError::Empty);
@@ -82,12 +82,12 @@ impl PasswordHash {
         Ok(())
     }
 
-    /// Wraps an existing hash made by this server or by Nacos.
+    /// Wraps an existing hash created by this server or by Nacos.
     pub fn stored(hash: &str) -> PasswordHash {
         PasswordHash(hash.into())
     }
 
-    /// Stands for no password: nothing matches it.
+    /// A placeholder that matches no password.
     pub fn none() -> PasswordHash {
         PasswordHash(Box::default())
     }
@@ -95,7 +95,7 @@ impl PasswordHash {
     /// Checks a hash from another registry.
     ///
     /// # Errors
-    /// It is not a bcrypt hash, or each login with it would take the server too long.
+    /// The value is not a bcrypt hash, or its cost would make logins too slow.
     pub fn imported(hash: &str) -> Result<PasswordHash, PasswordError> {
         let parts: Result<bcrypt::HashParts, _> = hash.parse();
         match parts {
@@ -104,7 +104,7 @@ impl PasswordHash {
         }
     }
 
-    /// The text to store.
+    /// Returns the hash string, for storage.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -116,8 +116,7 @@ impl PasswordHash {
         first.fold(0, |number, byte| number << 8 | u64::from(*byte))
     }
 
-    /// Returns whether it is the hash of `password`. This takes as long as making a hash. An invalid hash matches no
-    /// password.
+    /// Returns whether this is the hash of `password`. Takes as long as hashing. An invalid hash matches no password.
     pub fn verify(&self, password: &str) -> bool {
         password.len() <= BYTES_MAX && bcrypt::verify(password, &self.0).unwrap_or(false)
     }
@@ -158,7 +157,7 @@ mod tests {
         assert_eq!(format!("{hash:?}"), "***");
         assert!(!PasswordHash::stored("no hash").verify("no hash"));
         assert!(!PasswordHash::none().verify(""));
-        // Made by a Nacos server for the password `nacos`.
+        // Created by a Nacos server for the password `nacos`.
         let theirs = PasswordHash::stored("$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu");
         assert!(theirs.verify("nacos") && !theirs.verify("Nacos"));
     }

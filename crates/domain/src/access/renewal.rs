@@ -1,4 +1,4 @@
-//! Logins to the web console last as long as somebody uses it: their tokens are renewed.
+//! Token renewal, which keeps a web console session alive while it is in use.
 
 use std::collections::HashMap;
 
@@ -7,31 +7,31 @@ use serde::{Deserialize, Serialize};
 use super::directory::User;
 use super::token::Claims;
 
-/// Maximum number of ended logins that are remembered. Beyond it, the one whose tokens expire first is forgotten.
+/// Maximum number of logged-out sessions to track. Beyond it, the session whose tokens expire first is evicted.
 const ENDED_MAX: usize = 10_000;
 
-/// Time after which a login ends even if it is used, seconds. A stolen cookie is of no use after it.
+/// Maximum lifetime of a session even if it is in use, in seconds. A stolen cookie is useless afterwards.
 const LOGIN_S_MAX: u64 = 24 * 3600;
 
-/// What a token of the web console says about its login. Renewed tokens say the same.
+/// Session data in a web console token. Renewed tokens carry the same data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsoleLogin {
-    /// Random number of the login.
+    /// Random session ID.
     pub id: u64,
-    /// When it began, seconds since the epoch.
+    /// Start of the session, as Unix time in seconds.
     #[serde(rename = "since")]
     pub since_s: u64,
     /// [`PasswordHash::fingerprint`](super::PasswordHash::fingerprint) at the time of the login. A password can be
-    /// changed without ending the user's tokens, but then they are not renewed.
+    /// changed without revoking the user's tokens, but then they are not renewed.
     #[serde(rename = "pw")]
     pub password: u64,
 }
 
 impl Claims {
-    /// Claims of a new token for the same login. `None` if less than half the lifetime of the token is over, and if the
-    /// login is not one of the console or must not last longer.
+    /// Claims of a new token for the same session. `None` if less than half of the token's lifetime has elapsed, if it
+    /// is not a console token, or if the session must not be extended.
     ///
-    /// `issued` stays the same, so that a password changed in the meantime ends the new token as well.
+    /// `issued` stays the same, so that a password change in the meantime also revokes the new token.
     #[must_use]
     pub fn renewed(&self, user: &User, now_s: u64, lifetime_s: u64) -> Option<Claims> {
         let login = self.console?;
@@ -47,17 +47,17 @@ impl Claims {
     }
 }
 
-/// Logins to the console that their users have ended.
+/// Console sessions whose users have logged out.
 #[derive(Debug, Default)]
 pub struct EndedLogins {
-    /// Ids, and when the last token of the login expires, seconds since the epoch.
+    /// Expiry of each session's last token, as Unix time in seconds, by session ID.
     until_s: HashMap<u64, u64>,
 }
 
 impl EndedLogins {
-    /// Notes the end of a login whose tokens expire at `until_s` at the latest.
+    /// Records the logout of a session whose tokens expire at `until_s` at the latest.
     pub fn note(&mut self, login: u64, until_s: u64, now_s: u64) {
-        // Nodes repeat to each other what they know.
+        // Nodes send each other entries that may already be known.
         if let Some(known) = self.until_s.get_mut(&login) {
             *known = until_s.max(*known);
             return;
@@ -72,12 +72,12 @@ impl EndedLogins {
         self.until_s.insert(login, until_s);
     }
 
-    /// All ended logins, each with the time until which it is remembered.
+    /// All logged-out sessions, each with the time until which it is tracked.
     pub fn all(&self) -> impl Iterator<Item = (u64, u64)> {
         self.until_s.iter().map(|(id, until_s)| (*id, *until_s))
     }
 
-    /// Returns whether the login has ended.
+    /// Returns whether the session was logged out.
     pub fn has(&self, login: ConsoleLogin) -> bool {
         self.until_s.contains_key(&login.id)
     }

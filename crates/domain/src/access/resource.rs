@@ -7,9 +7,9 @@ use crate::model::{ConfigKey, NamespaceId, ServiceKey};
 /// How a request uses a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// Reads it, lists it or listens to it.
+    /// Reads, lists or listens to the resource.
     Read,
-    /// Changes it.
+    /// Modifies the resource.
     Write,
 }
 
@@ -25,7 +25,7 @@ pub enum Actions {
 }
 
 impl Actions {
-    /// Reads `r`, `w` or `rw`.
+    /// Parses `r`, `w` or `rw`.
     pub fn parse(text: &str) -> Option<Actions> {
         match text {
             "r" => Some(Actions::Read),
@@ -35,7 +35,7 @@ impl Actions {
         }
     }
 
-    /// The spelling in the API of Nacos.
+    /// The string used in the Nacos API.
     pub fn as_str(self) -> &'static str {
         match self {
             Actions::Read => "r",
@@ -44,7 +44,7 @@ impl Actions {
         }
     }
 
-    /// True when `action` is among them.
+    /// Returns whether `action` is allowed.
     pub fn allow(self, action: Action) -> bool {
         match self {
             Actions::Read => action == Action::Read,
@@ -57,7 +57,7 @@ impl Actions {
 /// Kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
-    /// A config; its name is the data id.
+    /// A config; its name is the Data ID.
     Config,
     /// A service.
     Naming,
@@ -68,7 +68,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Reads `config`, `naming`, `lock` or `ai`.
+    /// Parses `config`, `naming`, `lock` or `ai`.
     pub fn parse(text: &str) -> Option<Kind> {
         [Kind::Config, Kind::Naming, Kind::Lock, Kind::Ai]
             .into_iter()
@@ -89,13 +89,13 @@ impl Kind {
 /// them matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
-    /// Namespace id; empty for the default one.
+    /// Namespace ID; empty for the default namespace.
     pub namespace: &'a str,
     /// Group.
     pub group: Option<&'a str>,
     /// Kind.
     pub kind: Kind,
-    /// Data id, name of the service, or key of the lock.
+    /// Data ID, service name, or lock key.
     pub name: Option<&'a str>,
 }
 
@@ -120,8 +120,8 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// An MCP server, agent, prompt or skill. Without a name it is all of them in the namespace. Clients sign requests for
-    /// them with the default group.
+    /// An MCP server, agent, prompt or skill; without a name, all of them in the namespace. Clients sign these requests
+    /// with the default group.
     pub fn ai(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
         Resource {
             namespace: namespace.as_str(),
@@ -131,7 +131,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// Everything of a kind in a namespace.
+    /// All resources of a kind in a namespace.
     pub fn all(kind: Kind, namespace: &'a str) -> Resource<'a> {
         Resource {
             namespace,
@@ -143,7 +143,7 @@ impl<'a> Resource<'a> {
 }
 
 impl Resource<'_> {
-    /// The text `namespace:group:type/name`, to which patterns are applied. Quicker than `to_string`.
+    /// The string `namespace:group:type/name` that patterns are matched against. Faster than `to_string`.
     pub fn text(&self) -> String {
         self.pieces().concat()
     }
@@ -164,7 +164,7 @@ impl fmt::Display for Resource<'_> {
     }
 }
 
-/// Normalises a pattern for storage: older versions of Nacos write the default namespace as an empty text.
+/// Normalises a pattern for storage: older Nacos versions write the default namespace as an empty string.
 pub(super) fn normal(pattern: &str) -> String {
     match pattern.strip_prefix(':') {
         Some(rest) => format!("{}:{rest}", NamespaceId::PUBLIC),
@@ -172,7 +172,7 @@ pub(super) fn normal(pattern: &str) -> String {
     }
 }
 
-/// Returns whether `pattern` matches the whole of `text`. `*` stands for any number of characters.
+/// Returns whether `pattern` matches all of `text`. `*` matches any number of characters.
 pub(super) fn matches(pattern: &str, text: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == text;
@@ -232,7 +232,7 @@ mod tests {
         assert_eq!(normal("*:*:*"), "*:*:*");
     }
 
-    /// Property: the matcher agrees with a simple one that tries every split.
+    /// Property: the matcher agrees with a brute-force implementation that tries every split.
     #[test]
     fn matching_agrees_with_trying_everything() {
         fn slow(pattern: &[u8], text: &[u8]) -> bool {

@@ -1,39 +1,38 @@
-//! The secrets that sign login tokens, as far as the replicated state knows them besides the one that the cluster has
-//! made for itself.
+//! Token signing secrets in the replicated state, other than the secret that the cluster generated for itself.
 //!
-//! SDKs keep a token for hours, also after it was refused. So a token must stay valid until it expires, whatever happens
-//! to the secret that signed it:
+//! SDKs keep using a token for hours, even after it was rejected. So a token must stay valid until it expires, even if
+//! the secret that signed it is replaced:
 //!
 //! | event | what happens |
 //! |---|---|
-//! | The cluster was restored from a backup. | It gets a new secret. Those of the backup are accepted for as long as tokens live. |
-//! | The first node starts with `RNACOS_TOKEN_SECRET_KEY`. | All nodes accept that secret from then on. The secret of the cluster is replaced, and accepted for a while. |
-//! | The setting is removed again. | Its secret is accepted for a while. |
-//! | The setting has another secret, followed by the old one. | Both are accepted. |
-//! | The setting has another secret, without the old one. | The operator wants the old tokens to end: nothing else stays valid. |
+//! | The cluster was restored from a backup. | The cluster gets a new secret. The backup's secrets are accepted for one token lifetime. |
+//! | The first node starts with `RNACOS_TOKEN_SECRET_KEY`. | All nodes accept that secret from then on. The cluster secret is replaced, and accepted for a grace period. |
+//! | The setting is removed again. | Its secret is accepted for a grace period. |
+//! | The setting has a new secret, followed by the old one. | Both are accepted. |
+//! | The setting has a new secret, without the old one. | The operator wants to revoke the old tokens: no other secret stays valid. |
 
 use std::sync::Arc;
 
-/// Maximum number of secrets in the settings that the cluster keeps. Part of the log format.
+/// Maximum number of configured secrets that the cluster stores. Part of the log format.
 pub const SET_MAX: usize = 8;
 
-/// Maximum number of former secrets; beyond it the oldest are forgotten. Part of the log format.
+/// Maximum number of former secrets; beyond it the oldest are dropped. Part of the log format.
 const FORMER_MAX: usize = 16;
 
 /// Maximum length of a secret in bytes.
 pub const SECRET_TEXT_MAX: usize = 4_096;
 
-/// Secrets besides the one of the cluster. All are in base64.
+/// Signing secrets other than the cluster's own. All are base64-encoded.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct TokenSecrets {
-    /// Name of the cluster for which the secret of the cluster was made; empty before feature level 3. Another name than
-    /// that of the running cluster means that the state comes from a backup.
+    /// Name of the cluster for which the cluster secret was generated; empty before feature level 3. If it differs from
+    /// the name of the running cluster, the state was restored from a backup.
     pub cluster: Arc<str>,
-    /// Log index at which `cluster` was entered.
+    /// Log index at which `cluster` was set.
     pub since: u64,
-    /// Secrets in the settings of the nodes.
+    /// Secrets configured in the node settings.
     pub set: Vec<Arc<str>>,
-    /// Secrets that no longer sign, the newest last.
+    /// Secrets that no longer sign tokens, newest last.
     pub former: Vec<FormerSecret>,
 }
 
@@ -42,25 +41,25 @@ pub struct TokenSecrets {
 pub struct FormerSecret {
     /// The secret.
     pub secret: Arc<str>,
-    /// Time until which its tokens are accepted, seconds since the epoch.
+    /// Time until which its tokens are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
 
-/// A change of the secrets in the state, made by a node whose settings or cluster are not those of the state.
+/// A change of the stored secrets, proposed by a node whose settings or cluster name differ from the state.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretsChange {
     /// Name of the cluster.
     pub cluster: Box<str>,
     /// A new secret for the cluster.
     pub made: Box<str>,
-    /// Secrets in the settings of the node.
+    /// Secrets configured in the settings of the node.
     pub set: Vec<Box<str>>,
-    /// Time until which the secrets before are accepted, seconds since the epoch.
+    /// Time until which the previous secrets are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
 
 impl TokenSecrets {
-    /// Returns whether the state already says what a node of this cluster with these settings needs.
+    /// Returns whether the state already matches this cluster name and these configured secrets.
     pub fn fits(&self, cluster: &str, set: &[Box<str>]) -> bool {
         *self.cluster == *cluster
             && self
@@ -70,13 +69,13 @@ impl TokenSecrets {
                 .eq(set.iter().map(AsRef::as_ref))
     }
 
-    /// Returns whether a former secret is no longer needed.
+    /// Returns whether any former secret has expired.
     pub fn has_ended(&self, now_s: u64) -> bool {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
-    /// The secrets after a change in the log entry with this index. `made` is the present secret of the cluster, if the
-    /// change replaces it.
+    /// The secrets after a change in the log entry with this index. `made` is the current cluster secret, if the change
+    /// replaces it.
     pub(super) fn changed(
         &self,
         change: &SecretsChange,
@@ -115,7 +114,7 @@ impl TokenSecrets {
         }
     }
 
-    /// The secrets without the former ones whose time is over.
+    /// Returns a copy without the expired former secrets.
     pub(super) fn without_ended(&self, now_s: u64) -> TokenSecrets {
         let mut left = self.clone();
         left.former.retain(|former| former.until_s > now_s);
@@ -123,7 +122,7 @@ impl TokenSecrets {
     }
 }
 
-/// Shows no secret.
+/// Redacts the secrets.
 impl std::fmt::Debug for TokenSecrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (set, former) = (self.set.len(), self.former.len());
@@ -135,7 +134,7 @@ impl std::fmt::Debug for TokenSecrets {
     }
 }
 
-/// Shows no secret.
+/// Redacts the secrets.
 impl std::fmt::Debug for SecretsChange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
@@ -153,7 +152,7 @@ mod tests {
 
     const UNTIL_S: u64 = 500;
 
-    /// The secrets after a change, whose present secret of the cluster is `made`.
+    /// The secrets after a change, where `made` is the current cluster secret.
     fn after(before: &TokenSecrets, cluster: &str, made: &str, set: &[&str]) -> TokenSecrets {
         let change = SecretsChange {
             cluster: cluster.into(),

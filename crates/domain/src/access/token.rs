@@ -26,7 +26,7 @@ pub struct Claims {
     /// Name of the user.
     #[serde(rename = "sub")]
     pub user: String,
-    /// Time of expiry, seconds since the epoch.
+    /// Expiry time, as Unix time in seconds.
     #[serde(rename = "exp")]
     pub expires_s: u64,
     /// Log index at which the user was created, see [`super::User::created`].
@@ -36,18 +36,18 @@ pub struct Claims {
     /// [`super::User::tokens_since`].
     #[serde(rename = "at")]
     pub issued: u64,
-    /// Name of the cluster that issued it, as in [`super::TokenSecrets`]. `None`: not known.
+    /// Name of the issuing cluster, as in [`super::TokenSecrets`]. `None` if unknown.
     #[serde(rename = "cl", default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Box<str>>,
-    /// Set in tokens of the web console. Others are never renewed.
+    /// Set in web console tokens. Other tokens are never renewed.
     #[serde(rename = "con", default, skip_serializing_if = "Option::is_none")]
     pub console: Option<ConsoleLogin>,
 }
 
-/// Reason why a token is refused.
+/// Reason why a token is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// The text is not a token.
+    /// The string is not a token.
     #[error("token invalid!")]
     Malformed,
     /// The signature is wrong.
@@ -61,15 +61,15 @@ pub enum TokenError {
 /// Reason why a secret cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// It is not valid base64.
+    /// The secret is not valid base64.
     #[error("the secret is not valid base64 (generate one with: openssl rand -base64 32)")]
     Encoding,
-    /// It is too short and could be guessed.
+    /// The secret is too short and could be guessed.
     #[error(
         "the secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)"
     )]
     Short,
-    /// It is publicly known.
+    /// The secret is publicly known.
     #[error(
         "the secret is published in the Nacos documentation, so anyone can sign tokens with it (generate one with: \
          openssl rand -base64 32)"
@@ -87,15 +87,15 @@ pub struct TokenKeys {
 
 struct Accepted {
     key: SigningKey,
-    /// Time from which on the key is not accepted any more, seconds since the epoch.
+    /// Time from which the key is no longer accepted, as Unix time in seconds.
     until_s: u64,
 }
 
 impl TokenKeys {
-    /// Reads secrets in base64, separated by commas.
+    /// Parses comma-separated base64 secrets.
     ///
     /// # Errors
-    /// One of them cannot be used.
+    /// One of the secrets is invalid.
     pub fn parse(secrets: &str) -> Result<TokenKeys, KeyError> {
         let secrets: Vec<Box<str>> = secrets.split(',').map(|secret| secret.trim().into()).collect();
         let accepted = secrets.iter().map(|secret| {
@@ -111,19 +111,19 @@ impl TokenKeys {
         })
     }
 
-    /// The secrets in base64. The first one signs.
+    /// The secrets in base64. The first one signs new tokens.
     pub fn secrets(&self) -> &[Box<str>] {
         &self.secrets
     }
 
-    /// Accepts a further secret until a time, in seconds since the epoch. A secret that cannot be used is left out.
+    /// Accepts an additional secret until `until_s` (Unix time in seconds). An invalid secret is ignored.
     pub fn accept(&mut self, secret: &str, until_s: u64) {
         if let Ok(key) = SigningKey::parse(secret) {
             self.accepted.push(Accepted { key, until_s });
         }
     }
 
-    /// Makes a token with these claims.
+    /// Creates a signed token with these claims.
     pub fn sign(&self, claims: &Claims) -> String {
         jwt::encode(self.signs.algorithm(), claims, |text| self.signs.sign(text))
     }
@@ -200,7 +200,7 @@ impl SigningKey {
         }
     }
 
-    /// Takes the same time, whatever the signature is.
+    /// Verifies the signature in constant time.
     fn has_signed(&self, token: &Jwt<'_>) -> bool {
         let (text, signature) = (token.signed, &token.signature);
         let verified = match self {
@@ -254,7 +254,7 @@ mod tests {
         }
     }
 
-    /// Nodes of other versions must read these tokens, and the other way round. Python's `hmac` has made the signatures.
+    /// Tokens must stay compatible with nodes of other versions. The signatures were computed with Python's `hmac`.
     #[test]
     fn tokens_keep_their_form() {
         for (length, header, signature) in [

@@ -1,12 +1,12 @@
-//! Filters for lists by what the caller may read.
+//! Filters lists by the caller's read permissions.
 
 use std::sync::Arc;
 
 use super::resource::{Action, Actions, Kind, Resource, matches};
 use crate::model::NamespaceId;
 
-/// The part of a list that the caller may see. Every function that makes a list takes one as an argument, so that the
-/// check cannot be forgotten.
+/// The part of a list that the caller may see. Every function that builds a list takes this filter as an argument, so
+/// that the check cannot be forgotten.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visible(Option<Vec<Arc<str>>>);
 
@@ -16,12 +16,12 @@ impl Visible {
         Visible(None)
     }
 
-    /// Nothing at all.
+    /// A filter that hides every resource.
     pub fn nothing() -> Visible {
         Visible(Some(Vec::new()))
     }
 
-    /// Returns whether the caller may see anything of this group.
+    /// Returns whether the caller may see any resource in this group.
     pub fn shows_some_of(&self, group: &str) -> bool {
         let Some(patterns) = &self.0 else {
             return true;

@@ -1,13 +1,13 @@
-//! Cards of A2A agents, and the configs in which they are stored.
+//! A2A agent cards, and the configs in which they are stored.
 //!
-//! | content | group | data id |
+//! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: what all versions have in common, and which versions there are | [`AGENTS`] | [`encode`]d name |
+//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`AGENTS`] | [`encode`]d name |
 //! | the card of one version | [`CARDS`] | encoded name, `-`, version |
 //!
-//! **Two forms of a card.** Since A2A 1.0 it lists `supportedInterfaces`. Before, it had one address in `url`,
-//! `preferredTransport` and `protocolVersion`, and others in `additionalInterfaces`. Programs read one or the other, so a
-//! stored card has both ([`complete`]).
+//! **Two card formats.** Since A2A 1.0, a card lists `supportedInterfaces`. Earlier versions have one endpoint in
+//! `url`, `preferredTransport` and `protocolVersion`, and the others in `additionalInterfaces`. Clients read one format
+//! or the other, so a stored card has both ([`complete`]).
 
 use serde_json::{Value, json};
 
@@ -22,18 +22,18 @@ pub const CARDS: &str = "agent-version";
 pub const AGENT_TAG: &str = "nacos.internal.config=agent";
 /// Tag of a card.
 pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
-/// Group of the services whose instances are the addresses of a version.
+/// Group of the services whose instances are the endpoints of an agent version.
 pub const ENDPOINTS: &str = "agent-endpoints";
 /// Maximum length of a name, in characters.
 pub const NAME_MAX: usize = 64;
 
-/// Prefix of the metadata of an address.
+/// Prefix of the metadata keys of an endpoint.
 const METADATA: &str = "__nacos.agent.endpoint.";
 
-/// Beginning of an encoded name.
+/// Prefix of an encoded name.
 const ENCODED: &str = "____:";
 
-/// What an agent's versions have in common.
+/// Fields shared by all versions of an agent.
 const COMMON: [&str; 7] = [
     "protocolVersion",
     "name",
@@ -44,7 +44,7 @@ const COMMON: [&str; 7] = [
     "skills",
 ];
 
-/// The name of an agent as part of a data id. Plain names stay as they are.
+/// Encodes an agent name for use in a Data ID. Plain names are unchanged.
 pub fn encode(name: &str) -> String {
     if name.chars().all(is_plain) {
         return name.to_owned();
@@ -56,7 +56,7 @@ fn is_plain(character: char) -> bool {
     character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':')
 }
 
-/// The encoded form of any name. [`unescape`] reads it.
+/// Encodes any name. [`unescape`] is the inverse.
 pub(super) fn escape(name: &str) -> String {
     let mut encoded = String::from(ENCODED);
     for character in name.chars() {
@@ -69,7 +69,7 @@ pub(super) fn escape(name: &str) -> String {
     encoded
 }
 
-/// The name for which [`escape`] returns this text.
+/// The inverse of [`escape`].
 pub(super) fn unescape(encoded: &str) -> Option<String> {
     let mut parts = encoded.strip_prefix(ENCODED)?.split('_');
     let mut name = parts.next()?.to_owned();
@@ -81,23 +81,23 @@ pub(super) fn unescape(encoded: &str) -> Option<String> {
     (escape(&name) == encoded).then_some(name)
 }
 
-/// Data id of a card.
+/// Data ID of a card.
 pub fn card_id(name: &str, version: &str) -> String {
     format!("{}-{version}", encode(name))
 }
 
-/// Name of the service with the addresses of a version.
+/// Name of the service that contains the endpoints of a version.
 pub fn service_name(name: &str, version: &str) -> String {
     format!("{}::{version}", encode(name))
 }
 
-/// Reason why a card is refused.
+/// Reason why a card is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadCard {
-    /// A field is missing. Clients of Nacos look for these names: for some they send the card again in the old form.
+    /// A field is missing. Nacos clients look for these names: for some of them they resend the card in the old format.
     #[error("Required parameter 'agentCard.{0}' is not present")]
     Missing(&'static str),
-    /// The name cannot be used.
+    /// The name is invalid.
     #[error("agentCard.name must have 1 to {NAME_MAX} printable ASCII characters")]
     Name,
 }
@@ -105,7 +105,7 @@ pub enum BadCard {
 /// Checks the name of an agent.
 ///
 /// # Errors
-/// It cannot be used.
+/// The name is invalid.
 pub fn check_name(name: &str) -> Result<(), BadCard> {
     let is_printable = name.bytes().all(|byte| matches!(byte, b' '..=b'~'));
     if name.trim().is_empty() || name.len() > NAME_MAX || !is_printable {
@@ -114,10 +114,10 @@ pub fn check_name(name: &str) -> Result<(), BadCard> {
     Ok(())
 }
 
-/// Checks a card and completes it: afterwards it has both forms, and texts and lists that were missing are empty.
+/// Validates and normalises a card: the result has both formats, and missing strings and lists are set to empty.
 ///
 /// # Errors
-/// The card lacks a field that it needs.
+/// A required field is missing.
 pub fn complete(card: Object) -> Result<Object, BadCard> {
     let mut card = super::without_nulls(card);
     let name = text(&card, "name").ok_or(BadCard::Missing("name"))?;
@@ -139,7 +139,7 @@ pub fn complete(card: Object) -> Result<Object, BadCard> {
     Ok(card)
 }
 
-/// The interfaces of a card in the form of A2A 1.0, the preferred one first.
+/// The interfaces of a card in A2A 1.0 format, the preferred one first.
 fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
     let supported = list(card, "supportedInterfaces")
         .iter()
@@ -157,7 +157,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
         return Err(BadCard::Missing("supportedInterfaces"));
     }
     let url = url.ok_or(BadCard::Missing("url"))?;
-    // The defaults of A2A 0.3. Programs in Python also write the names of their fields.
+    // The defaults of A2A 0.3. Python clients may also send their own field names.
     let transport = transport
         .or(text(card, "preferred_transport"))
         .unwrap_or("JSONRPC");
@@ -196,7 +196,7 @@ fn is_whole(interface: &Object) -> bool {
     needed.iter().all(|name| text(interface, name).is_some())
 }
 
-/// An interface with both names of its transport.
+/// Returns the interface with its transport under both field names.
 fn mirrored(interface: &Object) -> Object {
     let mut interface = super::without_nulls(interface.clone());
     let transport = text(&interface, "protocolBinding").or_else(|| text(&interface, "transport"));
@@ -225,7 +225,7 @@ fn set_interfaces(card: &mut Object, interfaces: &[Value]) {
     card.insert("additionalInterfaces".to_owned(), others.into());
 }
 
-/// Both forms have their own field for a card that is longer for clients with a login.
+/// Each format has its own field for the extended card that authenticated clients get.
 fn complete_extended(card: &mut Object) {
     let old = card.get("supportsAuthenticatedExtendedCard").cloned();
     let Some(capabilities) = card.get_mut("capabilities").and_then(Value::as_object_mut) else {
@@ -242,7 +242,7 @@ fn complete_extended(card: &mut Object) {
     }
 }
 
-/// An address at which an agent is reached.
+/// An endpoint of an agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Endpoint {
     /// Host name or IP address.
@@ -254,7 +254,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// The metadata of an instance: what a client says of an address, with all fields.
+    /// Builds instance metadata from the endpoint that a client sent, with all fields present.
     pub fn metadata_of(sent: &Object) -> Vec<(String, String)> {
         let fields = [
             "path",
@@ -325,9 +325,9 @@ impl Endpoint {
     }
 }
 
-/// Replaces the addresses of a card by those that are registered, if there are any. The first one of the preferred
-/// transport becomes the preferred address: clients compare cards every ten seconds, so the choice must not change by
-/// itself. `endpoints` are sorted.
+/// Replaces the endpoints of a card with the registered ones, if there are any. The first one with the preferred
+/// transport becomes the preferred endpoint: clients compare cards every ten seconds, so the choice must be stable.
+/// `endpoints` must be sorted.
 pub fn serve_from(card: &mut Object, endpoints: &[Endpoint]) {
     let mut all: Vec<_> = endpoints
         .iter()
@@ -347,15 +347,15 @@ pub fn serve_from(card: &mut Object, endpoints: &[Endpoint]) {
     }
 }
 
-/// Field of a version that tells whether it is the latest.
+/// Field that marks the latest version.
 const MARK: &str = "latest";
 
-/// What the versions of an agent have in common, and which ones there are.
+/// The fields shared by all versions of an agent, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Summary(pub Object);
 
 impl Summary {
-    /// Reads the content of a summary. `None` if it is not an object with a name: somebody may have edited it.
+    /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
     pub fn read(content: &[u8]) -> Option<Summary> {
         summary::read(content).map(Summary)
     }
@@ -370,17 +370,18 @@ impl Summary {
         summary::versions(&self.0)
     }
 
-    /// The version for clients that name none. Servers of Nacos can leave an agent without one; then it is the greatest.
+    /// The version for clients that specify none. Nacos servers can leave an agent without a latest version; then the
+    /// highest is used.
     pub fn latest(&self) -> Option<&str> {
         summary::latest(&self.0)
     }
 
-    /// How its addresses are found: `URL` or `SERVICE`.
+    /// How the agent's endpoints are resolved: `URL` or `SERVICE`.
     pub fn registration_type(&self) -> Option<&str> {
         text(&self.0, "registrationType")
     }
 
-    /// Adds a version, or notes that it was changed. The first one, and one with `as_latest`, becomes the latest.
+    /// Adds or updates a version. It becomes the latest if it is the first or if `as_latest` is set.
     pub fn release(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
         let version = text(card, "version").unwrap_or_default().to_owned();
         let as_latest = as_latest || self.versions().next().is_none();
@@ -406,7 +407,8 @@ impl Summary {
         self.mark_latest();
     }
 
-    /// Removes a version. If it was the latest, the greatest remaining one is. Returns whether any is left.
+    /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
+    /// version remains.
     pub fn remove(&mut self, version: &str) -> bool {
         let was_latest = text(&self.0, "latestPublishedVersion") == Some(version);
         let is_any_left = summary::remove(&mut self.0, version, MARK);
@@ -421,7 +423,7 @@ impl Summary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// The content of its config.
+    /// Serializes the summary as config content.
     pub fn write(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }

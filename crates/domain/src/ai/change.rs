@@ -1,23 +1,24 @@
-//! What a change has done to one version of a prompt or a skill. The audit log keeps it, for people and for an undo.
+//! The effect of a change on one version of a prompt or skill. The audit log stores it for display and for undo.
 
 use std::fmt;
 
 use super::resource::{Resource, State};
 
-/// The word for a version that is gone.
+/// State label of a deleted version.
 const DELETED: &str = "deleted";
 
-/// A version, and what has become of it.
+/// A version and its new state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionChange {
-    /// Number of the version.
+    /// Version number.
     pub version: Box<str>,
-    /// Its state afterwards; `None` if it was deleted.
+    /// State after the change; `None` if the version was deleted.
     pub state: Option<State>,
 }
 
 impl VersionChange {
-    /// The one version that is new or has another state, or else the one that is gone. `None` if there are none or several.
+    /// Finds the single version that was added or changed state, or else the single deleted one. `None` if there are
+    /// none or several.
     pub fn between(before: &Resource, after: &Resource) -> Option<VersionChange> {
         let state_before = |version: &str| before.version(version).map(|stored| stored.state);
         let mut changed: Vec<_> = after
@@ -42,7 +43,7 @@ impl VersionChange {
         })
     }
 
-    /// Reads what `Display` writes.
+    /// Parses the `Display` output.
     pub fn parse(text: &str) -> Option<VersionChange> {
         let (version, word) = text.rsplit_once(' ')?;
         let states = [State::Draft, State::Online, State::Offline];

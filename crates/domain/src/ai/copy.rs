@@ -1,6 +1,7 @@
-//! Prompts and skills on their way from one registry or namespace to another.
+//! Copying of prompts and skills between registries or namespaces.
 //!
-//! They travel version by version: all versions of a skill together would not fit into a request or an entry of the log.
+//! Versions are transferred one at a time: all versions of a skill together would not fit into a request or a log
+//! entry.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,48 +14,48 @@ use super::skill::Skill;
 use super::version::Version;
 use crate::model::Md5;
 
-/// What all versions of a prompt or skill have in common.
+/// Settings shared by all versions of a prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
-    /// What it is for.
+    /// Description of the prompt or skill.
     pub description: Box<str>,
-    /// Words to search by.
+    /// Search tags.
     pub tags: Vec<Box<str>>,
-    /// Whether strangers may read it.
+    /// Whether the resource is publicly readable.
     pub is_public: bool,
-    /// Whether an operator has switched it off.
+    /// Whether an operator has disabled the resource.
     pub is_disabled: bool,
 }
 
-/// A version of a prompt or skill, with all that a copy needs.
+/// A version of a prompt or skill, with all data needed to copy it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VersionCopy {
     /// Prompt or skill.
     pub kind: Kind,
-    /// Id of the namespace; empty for the default one.
+    /// Namespace ID; empty for the default namespace.
     pub namespace: String,
     /// Name of the prompt or skill.
     pub name: String,
-    /// What its versions have in common.
+    /// Settings shared by all versions.
     pub settings: Settings,
-    /// Number of the version.
+    /// Version number.
     pub version: String,
     /// State of the version.
     pub state: State,
-    /// The labels that point to it, sorted.
+    /// The labels that point to this version, sorted.
     pub labels: Vec<Box<str>>,
-    /// Who made it.
+    /// Author of the version.
     pub author: String,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: String,
-    /// When it was made, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
     /// MD5 of the content, if the source lists it.
     #[serde(skip)]
     pub md5: Option<Md5>,
-    /// The content as it is stored; empty until it was read.
+    /// The stored content; empty until it has been fetched.
     #[serde(serialize_with = "write_content", deserialize_with = "read_content")]
     pub content: Bytes,
 }
@@ -69,10 +70,10 @@ fn read_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::
 }
 
 impl VersionCopy {
-    /// Checks the content and the texts, which anybody may have made. Unpacks a skill, so it can take a second.
+    /// Validates the content and metadata, which are untrusted. Unpacks a skill, so it can take a second.
     ///
     /// # Errors
-    /// The reason why this registry cannot store it.
+    /// The reason why this registry cannot store the version.
     pub fn check(&self) -> Result<(), String> {
         if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
             return Err("the version is not a semantic version such as 1.0.0".to_owned());
@@ -111,7 +112,7 @@ impl VersionCopy {
             || (self.kind == Kind::Skill && skills().is_some_and(|(own, other)| own.has_contents_of(&other)))
     }
 
-    /// Names what differs in another version of this number, apart from the content.
+    /// Lists the properties, other than content, that differ from another version with the same number.
     pub fn differences(&self, state: State, labels: &[Box<str>], settings: &Settings) -> Vec<&'static str> {
         let own = &self.settings;
         let all = [
@@ -136,7 +137,8 @@ impl std::fmt::Display for VersionCopy {
 }
 
 impl Resource {
-    /// Names what differs from a version whose content has this MD5; `None` if there is no version of that number.
+    /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if there is no version with
+    /// that number.
     pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self
@@ -155,11 +157,11 @@ impl Resource {
         Some(content.into_iter().chain(others).collect())
     }
 
-    /// Adds a version from elsewhere, or replaces the one of its number. Without `overwrites`, the settings of a resource
-    /// that is there stay, and so do its labels.
+    /// Imports a version, replacing any version with the same number. Without `overwrites`, an existing resource keeps
+    /// its settings and labels.
     ///
     /// # Errors
-    /// It is a second draft, or exceeds a limit. The resource must not be stored then.
+    /// The version is a second draft, or exceeds a limit. The resource must not be stored in that case.
     pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, ResourceRefusal> {
         let version: Box<str> = copy.version.as_str().into();
         if self.revision == 0 {

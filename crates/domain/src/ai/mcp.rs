@@ -1,9 +1,9 @@
-//! MCP servers as configs. Gateways read these configs without asking the registry, so their names and contents are a
-//! contract (nacos-protocol.md, "AI").
+//! MCP servers stored as configs. Gateways read these configs directly, so their names and contents are part of the
+//! public contract (nacos-protocol.md, "AI").
 //!
-//! | content | group | data id |
+//! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: what all versions have in common, and which versions there are | [`VERSIONS`] | `ID-mcp-versions.json` |
+//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`VERSIONS`] | `ID-mcp-versions.json` |
 //! | one version, without its tools | [`SERVERS`] | `ID-VERSION-mcp-server.json` |
 //! | tools of a version | [`TOOLS`] | `ID-VERSION-mcp-tools.json` |
 //! | resources of a version | [`RESOURCES`] | `ID-VERSION-mcp-resources.json` |
@@ -32,12 +32,12 @@ pub const RESOURCES: &str = "mcp-resources";
 pub const ENDPOINTS: &str = "mcp-endpoints";
 /// Tag of all these configs.
 pub const TAG: &str = "nacos.internal.config=mcp";
-/// Metadata of a service that the registry has made for an address, and deletes with its version.
+/// Metadata key that marks a service which the registry created for a direct address and deletes with its version.
 pub const SERVICE_MARK: &str = "__nacos.ai.mcp.service__";
-/// Metadata of an instance: the version that it serves.
+/// Instance metadata key for the version that the instance serves.
 pub const INSTANCE_VERSION: &str = "_mcp_server_version";
 
-/// Fields of a server that are made for each reader, and so are not stored with it.
+/// Server fields that are computed for each response, and therefore not stored.
 pub const ONLY_SHOWN: [&str; 6] = [
     "allVersions",
     "backendEndpoints",
@@ -47,12 +47,12 @@ pub const ONLY_SHOWN: [&str; 6] = [
     "toolSpec",
 ];
 
-/// Field of a summary with which an operator switches the server off.
+/// Summary field that an operator uses to disable the server.
 pub const ENABLED: &str = "enabled";
 
 const VERSIONS_END: &str = "-mcp-versions.json";
 
-/// Fields that a summary takes over from the version that was published last.
+/// Fields that a summary copies from the most recently published version.
 const COMMON: [&str; 10] = [
     "name",
     "protocol",
@@ -66,28 +66,28 @@ const COMMON: [&str; 10] = [
     "capabilities",
 ];
 
-/// Data id of the summary of a server.
+/// Data ID of a server's summary.
 pub fn summary_id(id: &str) -> String {
     format!("{id}{VERSIONS_END}")
 }
 
-/// The id of the server whose summary has this data id.
+/// Extracts the server ID from the Data ID of a summary.
 pub fn id_of(data_id: &str) -> Option<&str> {
     data_id.strip_suffix(VERSIONS_END)
 }
 
-/// Data id of a version.
+/// Data ID of a version.
 pub fn server_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-server.json")
 }
 
-/// The id of the server and the version whose config has this data id. Ids are UUIDs.
+/// Extracts the server ID and the version from the Data ID of a version. Server IDs are UUIDs.
 pub fn version_in(data_id: &str) -> Option<(&str, &str)> {
     let (id, rest) = data_id.strip_suffix("-mcp-server.json")?.split_at_checked(36)?;
     Some((id, rest.strip_prefix('-')?))
 }
 
-/// Groups and data ids of a version's configs, in the order in which gateways look for them.
+/// Groups and Data IDs of a version's configs, in the order in which gateways look them up.
 pub fn configs_of(id: &str, version: &str) -> [(&'static str, String); 3] {
     [
         (TOOLS, tools_id(id, version)),
@@ -96,27 +96,27 @@ pub fn configs_of(id: &str, version: &str) -> [(&'static str, String); 3] {
     ]
 }
 
-/// Data id of the tools of a version.
+/// Data ID of a version's tools.
 pub fn tools_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-tools.json")
 }
 
-/// Data id of the resources of a version.
+/// Data ID of a version's resources.
 pub fn resources_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-resources.json")
 }
 
-/// The id that a new server gets: the same for the same name, so that two programs that release one name at the same
-/// moment collide instead of making two servers.
+/// Derives the ID of a new server from its name, so that two clients that release the same name concurrently conflict
+/// instead of creating two servers.
 pub fn new_id(namespace: &str, name: &str) -> String {
     let Md5(mut bytes) = Md5::of(format!("mcp\0{namespace}\0{name}").as_bytes());
-    // RFC 9562: version 3 (made from a name), variant 10.
+    // RFC 9562: version 3 (name-based), variant 10.
     bytes[6] = bytes[6] & 0x0f | 0x30;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     uuid(bytes)
 }
 
-/// A UUID in its usual notation.
+/// Formats a UUID in the standard hyphenated form.
 pub fn uuid(bytes: [u8; 16]) -> String {
     let digits = format!("{:032x}", u128::from_be_bytes(bytes));
     let parts = [0..8, 8..12, 12..16, 16..20, 20..32];
@@ -124,7 +124,7 @@ pub fn uuid(bytes: [u8; 16]) -> String {
     parts.join("-")
 }
 
-/// Whether a text is a UUID in its usual notation.
+/// Whether a string is a UUID in the standard hyphenated form.
 pub fn is_uuid(text: &str) -> bool {
     let dashes = [8, 13, 18, 23];
     text.len() == 36
@@ -137,7 +137,7 @@ pub fn is_uuid(text: &str) -> bool {
             })
 }
 
-/// The version that a specification names, in either of two places.
+/// The version of a specification, which may be in either of two fields.
 pub fn version_of(server: &Object) -> Option<&str> {
     let detail = server.get("versionDetail").and_then(Value::as_object);
     detail
@@ -145,7 +145,7 @@ pub fn version_of(server: &Object) -> Option<&str> {
         .or_else(|| text(server, "version"))
 }
 
-/// Whether a specification asks for its version to become the latest.
+/// Whether a specification requests that its version become the latest.
 pub fn wants_latest(server: &Object) -> bool {
     let asked = server
         .get("versionDetail")
@@ -158,7 +158,7 @@ pub fn is_local(server: &Object) -> bool {
     text(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
 }
 
-/// A service whose instances serve something.
+/// A reference to the service whose instances provide an endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServiceRef {
     /// Namespace; empty or `public` for the default one.
@@ -172,7 +172,7 @@ pub struct ServiceRef {
 }
 
 impl ServiceRef {
-    /// Reads a reference. All three parts of the name are needed.
+    /// Parses a reference. All three parts of the name are required.
     pub fn read(value: &Value) -> Option<ServiceRef> {
         let fields = value.as_object()?;
         let part = |name| text(fields, name).map(str::to_owned);
@@ -184,7 +184,7 @@ impl ServiceRef {
         })
     }
 
-    /// The reference as it is stored.
+    /// Serializes the reference for storage.
     pub fn write(&self) -> Value {
         let mut written = json!({
             "namespaceId": self.namespace,
@@ -198,13 +198,13 @@ impl ServiceRef {
     }
 }
 
-/// Name of the MCP server for which the registry makes this service, in the namespace of the service.
+/// Name of the MCP server, in the service's namespace, for which the registry creates this service.
 pub fn owner_of(service: &ServiceKey) -> Option<String> {
     server_in(service.name()).filter(|_| service.group() == ENDPOINTS)
 }
 
-/// The name of a server as a part of the names of its services. One that a service cannot have is encoded like that of an
-/// agent. So is one that looks encoded, which would otherwise name the services of another server.
+/// Encodes a server name for use in its service names. A name that is invalid for a service is encoded like an agent
+/// name. So is a name that already looks encoded, which would otherwise collide with the services of another server.
 fn in_service(name: &str) -> String {
     if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
         return name.to_owned();
@@ -212,16 +212,17 @@ fn in_service(name: &str) -> String {
     agent::escape(name)
 }
 
-/// The name of the server for which the registry makes a service of this name.
+/// Extracts the server name from the name of a service that the registry created.
 fn server_in(service: &str) -> Option<String> {
     let name = name_in_service(service)?;
     Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
 }
 
-/// The service where programs that serve a version register themselves.
+/// The service in which the instances that serve a version register.
 pub fn service_of(server: &Object) -> Option<ServiceRef> {
     let remote = server.get("remoteServerConfig")?.as_object()?;
-    // Behind the protocol `http` there is an application that knows nothing of MCP. A gateway before it serves MCP.
+    // With the protocol `http`, the backend is an application that does not speak MCP. A gateway in front of it serves
+    // MCP.
     if text(server, "protocol") == Some("http")
         && let Some(Some(front)) = front_services(remote).next()
     {
@@ -247,7 +248,7 @@ fn front_services(remote: &Object) -> impl Iterator<Item = Option<ServiceRef>> {
         .map(|one| ServiceRef::read(one.get("endpointData")?))
 }
 
-/// Lets a specification refer to a service.
+/// Sets the service reference of a specification.
 pub fn refer(server: &mut Object, service: &ServiceRef) {
     let remote = server.entry("remoteServerConfig").or_insert_with(|| json!({}));
     if !remote.is_object() {
@@ -261,8 +262,8 @@ pub fn refer(server: &mut Object, service: &ServiceRef) {
 /// Address and port of an instance.
 pub type Address = (String, u16);
 
-/// Back and front addresses of a version. `instances` returns those of a service, in an order that does not change by
-/// itself: clients compare whole answers.
+/// Backend and frontend addresses of a version. `instances` must return the addresses of a service in a stable order,
+/// because clients compare entire responses.
 pub fn addresses(
     server: &Object,
     instances: impl Fn(&ServiceRef) -> Vec<Address>,
@@ -327,21 +328,21 @@ fn endpoint(
     endpoint
 }
 
-/// `host:port`, or a host alone.
+/// Parses `host:port`, or a host without a port.
 fn split(text: &str, default_port: u16) -> Address {
     let (host, port) = address::split(text);
     (host.to_owned(), port.unwrap_or(default_port))
 }
 
-/// Field of a version that tells whether it is the latest.
+/// Field that marks the latest version.
 const MARK: &str = "is_latest";
 
-/// What the versions of a server have in common, and which ones there are.
+/// The fields shared by all versions of a server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Summary(pub Object);
 
 impl Summary {
-    /// Reads the content of a summary. `None` if it is not an object with a name: somebody may have edited it.
+    /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
     pub fn read(content: &[u8]) -> Option<Summary> {
         summary::read(content).map(Summary)
     }
@@ -356,7 +357,7 @@ impl Summary {
         summary::versions(&self.0)
     }
 
-    /// The version for clients that name none. Without a published one it is the greatest.
+    /// The version for clients that specify none. Falls back to the highest version if none is marked as latest.
     pub fn latest(&self) -> Option<&str> {
         summary::latest(&self.0)
     }
@@ -375,7 +376,7 @@ impl Summary {
         all.find(|detail| detail.get("version").is_some_and(|found| found == version))
     }
 
-    /// Adds a version or notes that it was released again. With `as_latest` it becomes the latest one.
+    /// Adds a version or records that it was released again. With `as_latest` it becomes the latest.
     pub fn release(&mut self, id: &str, server: &Object, as_latest: bool, now_ms: i64) {
         let version = version_of(server).unwrap_or_default().to_owned();
         self.0.insert("id".to_owned(), id.into());
@@ -397,7 +398,7 @@ impl Summary {
         self.mark_latest();
     }
 
-    /// Takes over what the versions have in common from one of them. A server that is switched off stays off.
+    /// Copies the shared fields from one version. A disabled server stays disabled.
     pub fn describe(&mut self, server: &Object) {
         let common = COMMON.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
@@ -412,7 +413,8 @@ impl Summary {
         }
     }
 
-    /// Removes a version. If it was the latest, the greatest remaining one is. Returns whether any is left.
+    /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
+    /// version remains.
     pub fn remove(&mut self, version: &str) -> bool {
         summary::remove(&mut self.0, version, MARK)
     }
@@ -422,7 +424,7 @@ impl Summary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// Adds to the specification of a version what clients get with it.
+    /// Adds the fields that clients receive with a version to its specification.
     pub fn show_in(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
         let shown = [
             ("id", Some(id.into())),
@@ -441,7 +443,7 @@ impl Summary {
         );
     }
 
-    /// The server as a list shows it.
+    /// Converts the summary into a list item.
     pub fn listed(mut self) -> Object {
         if let Some(latest) = self.latest().map(str::to_owned) {
             let detail = self.version(&latest).unwrap_or_default();
@@ -452,7 +454,7 @@ impl Summary {
         self.0
     }
 
-    /// The content of its config.
+    /// Serializes the summary as config content.
     pub fn write(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }

@@ -1,12 +1,12 @@
-//! The registry of what programs with language models use: MCP servers, agents, prompts and skills.
+//! The AI registry: MCP servers, agents, prompts and skills.
 //!
-//! - [`mcp`] and [`agent`]: MCP servers and agents are ordinary configs, whose names and contents gateways know. These
-//!   modules make and read such configs. `summary` has what both share.
-//! - [`resource`]: prompts and skills have versions with a life cycle. These are its rules; [`version`] orders versions.
-//! - [`prompt`] and [`skill`]: their contents. Anybody may have made the file of a skill.
-//! - [`copy`]: a version of a prompt or skill on its way to another registry.
+//! - [`mcp`] and [`agent`]: MCP servers and agents are ordinary configs, whose names and contents gateways depend on.
+//!   These modules build and parse such configs. `summary` has their shared code.
+//! - [`resource`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
+//! - [`prompt`] and [`skill`]: their contents. A skill's zip file is untrusted input.
+//! - [`copy`]: transfer of a prompt or skill version to another registry.
 //!
-//! All functions depend only on their arguments: no clock, no random number, no lookup.
+//! All functions are pure: they use no clock, random numbers or lookups.
 
 pub mod agent;
 pub mod change;
@@ -21,16 +21,16 @@ pub mod version;
 
 use serde_json::{Map, Value};
 
-/// A JSON object with open content. Fields that this server does not know are kept.
+/// A JSON object without a fixed schema. Unknown fields are preserved.
 pub type Object = Map<String, Value>;
 
-/// A text of an object; `None` if it is missing, no text, or blank.
+/// A string field of an object; `None` if it is missing, not a string, or blank.
 pub fn text<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
     let text = object.get(name)?.as_str()?;
     (!text.trim().is_empty()).then_some(text)
 }
 
-/// A list of an object; empty if there is none.
+/// An array field of an object; empty if it is missing.
 pub fn list<'a>(object: &'a Object, name: &str) -> &'a [Value] {
     object
         .get(name)
@@ -38,19 +38,19 @@ pub fn list<'a>(object: &'a Object, name: &str) -> &'a [Value] {
         .map_or(&[], Vec::as_slice)
 }
 
-/// Removes fields that are null. Clients of Nacos write all fields, and readers treat a missing one as null.
+/// Removes null fields. Nacos clients write all fields, and readers treat a missing field as null.
 pub fn without_nulls(mut object: Object) -> Object {
     object.retain(|_, value| !value.is_null());
     object
 }
 
-/// The name in `NAME::VERSION`, which is the service of a version of an MCP server or an agent. Both parts may contain
-/// colons, so two pairs can give one text. The service belongs to the pair with the longest name.
+/// Extracts the name from `NAME::VERSION`, the service name of an MCP server or agent version. Both parts may contain
+/// colons, so two pairs can produce the same string. The service belongs to the pair with the longest name.
 pub fn name_in_service(service: &str) -> Option<&str> {
     service.rsplit_once("::").map(|(name, _)| name)
 }
 
-/// Time as the registry shows it: `2026-11-22T10:10:48Z`.
+/// Formats a timestamp for the AI registry: `2026-11-22T10:10:48Z`.
 pub fn utc(ms: i64) -> String {
     format!("{}Z", crate::model::date_time(ms).replace(' ', "T"))
 }

@@ -1,9 +1,10 @@
-//! Tells the configs that the AI registry has written from those that people have put into its groups.
+//! Distinguishes configs written by the AI registry from those that users have published in its groups.
 
 use super::{agent, mcp};
 use crate::model::Attributes;
 
-/// The MCP server or agent that a config belongs to. The registry tags its configs, and names their owner as the application.
+/// The MCP server or agent that a config belongs to. The registry tags its configs, and stores the owner as the
+/// application name.
 pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
     let tag = match group {
         agent::AGENTS => agent::AGENT_TAG,
@@ -15,7 +16,8 @@ pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
     Some(&*attributes.app_name).filter(|name| is_tagged && !name.is_empty())
 }
 
-/// Whether a config only stores a part of an MCP server or an agent. A company may have a group `agent` of its own.
+/// Whether a config is only internal storage for an MCP server or an agent. Users may have their own group named
+/// `agent`.
 pub fn is_storage(group: &str, attributes: &Attributes) -> bool {
     is_of_mcp(group) || owner(group, attributes).is_some()
 }

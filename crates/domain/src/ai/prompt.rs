@@ -10,36 +10,36 @@ pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Variable {
-    /// Name of the variable, which stands in the template as `{{name}}`.
+    /// Name of the variable, written in the template as `{{name}}`.
     pub name: String,
-    /// The text for programs that give none.
+    /// The value used when a client provides none.
     pub default_value: Option<String>,
-    /// What it means.
+    /// Description of the variable.
     pub description: Option<String>,
 }
 
-/// The content of a prompt. Programs fill in the variables, not this server.
+/// The content of a prompt. Clients substitute the variables; the server does not.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prompt {
-    /// The text.
+    /// The template text.
     pub template: String,
     /// Variables of the prompt.
     pub variables: Vec<Variable>,
 }
 
 impl Prompt {
-    /// Reads a stored content.
+    /// Parses stored content.
     ///
     /// # Errors
-    /// It is not that of a prompt.
+    /// The content is not a valid prompt.
     pub fn read(content: &[u8]) -> serde_json::Result<Prompt> {
         serde_json::from_slice(content)
     }
 
-    /// The content as it is stored. The same prompt gives the same bytes.
+    /// Serializes the prompt for storage. The output is deterministic.
     ///
     /// # Errors
-    /// None in practice: all fields are texts.
+    /// None in practice: all fields are strings.
     pub fn write(&self) -> serde_json::Result<Bytes> {
         serde_json::to_vec(self).map(Bytes::from)
     }

@@ -4,13 +4,14 @@
 //! draft ──submit──▶ online ◀──▶ offline
 //! ```
 //!
-//! There is one draft at a time. A version that was submitted never changes again. `latest` is the greatest online
-//! version; other labels are free. Nacos has a review between submitting and publishing, which this server lacks: its
-//! states never occur here, and publishing a version that is online already succeeds, because scripts do both.
+//! There is at most one draft. A submitted version is immutable. `latest` is the highest online version; other labels
+//! are user-defined. Nacos has a review step between submitting and publishing, which this server does not have: the
+//! review states never occur, and publishing a version that is already online succeeds, because scripts perform both
+//! steps.
 //!
-//! [`Resource`] has one method for each change. It returns the contents to be stored or removed. The server proposes the
-//! changed resource as a whole, on the condition that nobody has changed it meanwhile ([`Put`]), so that the replicated
-//! state needs to know none of these rules.
+//! [`Resource`] has one method for each change, which returns the contents to store or remove. The server proposes the
+//! entire changed resource, on the condition that it was not modified in the meantime ([`Put`]), so that the state
+//! machine needs none of these rules.
 
 use std::collections::BTreeMap;
 
@@ -28,16 +29,16 @@ pub const LABELS_MAX: usize = 100;
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
 pub const TEXT_MAX: usize = 2_048;
-/// The label that belongs to the server.
+/// The label reserved by the server.
 pub const LATEST: &str = "latest";
 
 /// Kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// A text with variables, for a language model.
+    /// A text template for a language model.
     Prompt,
-    /// A folder with instructions, packed as a zip file.
+    /// A directory of instructions, packed as a zip file.
     Skill,
 }
 
@@ -45,7 +46,7 @@ impl Kind {
     /// Both kinds.
     pub const ALL: [Kind; 2] = [Kind::Prompt, Kind::Skill];
 
-    /// Reads what [`Kind::as_str`] writes.
+    /// Parses the output of [`Kind::as_str`].
     pub fn parse(text: &str) -> Option<Kind> {
         Kind::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
@@ -59,7 +60,7 @@ impl Kind {
     }
 }
 
-/// Names a resource.
+/// Identifies a resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// Kind of the resource.
@@ -74,16 +75,16 @@ pub struct Key {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It can still be changed, and only people who edit it see it.
+    /// Still editable, and visible only to editors.
     Draft,
-    /// Clients get it.
+    /// Served to clients.
     Online,
-    /// It was published, and clients do not get it any more.
+    /// Published earlier, but no longer served to clients.
     Offline,
 }
 
 impl State {
-    /// The name of the state in the API of Nacos.
+    /// The name of the state in the Nacos API.
     pub fn as_str(self) -> &'static str {
         match self {
             State::Draft => "draft",
@@ -104,49 +105,49 @@ pub struct Stored {
     pub md5: Md5,
     /// Size of the content in bytes.
     pub bytes: u64,
-    /// Who made it; empty without a login.
+    /// Author of the version; empty without a login.
     pub author: Box<str>,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: Box<str>,
-    /// When it was made, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// When its content or state changed last, ms since the epoch.
+    /// Time of the last content or state change, as Unix time in milliseconds.
     pub modified_ms: i64,
 }
 
 /// A prompt or a skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resource {
-    /// Index of the log entry that changed it last; 0 for a new one.
+    /// Index of the log entry that last changed the resource; 0 for a new one.
     pub revision: u64,
-    /// What it is for.
+    /// Description of the resource.
     pub description: Box<str>,
-    /// Whether clients cannot get it, whatever its versions say.
+    /// Whether the resource is unavailable to clients, regardless of the states of its versions.
     pub is_disabled: bool,
-    /// Whether strangers may read it, where the server allows that at all.
+    /// Whether the resource is publicly readable, if the server allows public access.
     pub is_public: bool,
-    /// Who made it; empty without a login.
+    /// The user who created the resource; empty without a login.
     pub owner: Box<str>,
-    /// Words to search by.
+    /// Search tags.
     pub tags: Vec<Box<str>>,
     /// Versions by label, without [`LATEST`].
     pub labels: BTreeMap<Box<str>, Box<str>>,
-    /// In the order in which they were made.
+    /// Versions in creation order.
     pub versions: Vec<Stored>,
 }
 
-/// A new content.
+/// New content for a version.
 #[derive(Clone, Debug)]
 pub struct Content {
-    /// As it is stored.
+    /// The bytes to store.
     pub bytes: Bytes,
     /// MD5 that clients compare.
     pub md5: Md5,
-    /// Who made it.
+    /// Author of the content.
     pub author: Box<str>,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: Box<str>,
-    /// Now, ms since the epoch.
+    /// Current time, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
@@ -155,7 +156,7 @@ pub struct Content {
 pub struct Put {
     /// The resource.
     pub key: Key,
-    /// Revision that the change was made from; 0 if there was none. Another one refuses the change.
+    /// Revision that the change is based on; 0 for a new resource. The change is rejected if the revision differs.
     pub expected: u64,
     /// The resource after the change; `None` removes it with all contents.
     pub resource: Option<Resource>,
@@ -166,7 +167,7 @@ pub struct Put {
 /// Contents by version that a change stores; `None` removes one.
 pub type Contents = Vec<(Box<str>, Option<Bytes>)>;
 
-/// Why a change is refused.
+/// Reason why a change is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ResourceRefusal {
     /// There is no such version.
@@ -175,40 +176,40 @@ pub enum ResourceRefusal {
     /// There is no draft.
     #[error("no draft version exists")]
     NoDraft,
-    /// There is a draft already.
+    /// A draft already exists.
     #[error("version {0} is still a draft: submit or delete it first")]
     HasDraft(Box<str>),
-    /// There is such a version already.
+    /// The version already exists.
     #[error("version {0} already exists")]
     Exists(Box<str>),
-    /// The state of the version does not allow this.
+    /// The state of the version does not allow this change.
     #[error("version {version} is {}: this operation requires {wanted}", state.as_str())]
     State {
         /// The version.
         version: Box<str>,
         /// State of the version.
         state: State,
-        /// What the change needs.
+        /// The state that the change requires.
         wanted: &'static str,
     },
-    /// A version is not written as Semantic Versioning asks.
+    /// The version is not a valid semantic version.
     #[error("version {0} is not a semantic version such as 1.0.0")]
     Version(Box<str>),
     /// A label points to the version.
     #[error("version {0} has the label {1}: move or remove the label first")]
     Labelled(Box<str>, Box<str>),
-    /// A limit.
+    /// A limit is exceeded.
     #[error("{0}")]
     Limit(String),
 }
 
 impl ResourceRefusal {
-    /// Whether the change fails because of what is stored, and not because of the request.
+    /// Whether the error is a conflict with the stored state, rather than an invalid request.
     pub fn is_conflict(&self) -> bool {
         matches!(self, ResourceRefusal::HasDraft(_) | ResourceRefusal::Exists(_))
     }
 
-    /// Whether something is missing.
+    /// Whether this is a "not found" error.
     pub fn is_missing(&self) -> bool {
         matches!(self, ResourceRefusal::NoVersion(_) | ResourceRefusal::NoDraft)
     }
@@ -225,21 +226,21 @@ impl Resource {
         self.versions.iter().find(|stored| stored.state == State::Draft)
     }
 
-    /// Versions that clients get.
+    /// The versions that are served to clients.
     pub fn online(&self) -> impl Iterator<Item = &Stored> {
         self.versions
             .iter()
             .filter(|stored| stored.state == State::Online)
     }
 
-    /// The greatest online version.
+    /// The highest online version.
     pub fn latest(&self) -> Option<&Stored> {
         self.online()
             .max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
-    /// The version for a client, which names one, or a label, or none. An unknown label means the latest version for
-    /// prompts, and nothing for skills.
+    /// Selects the version for a client that specifies a version, a label or neither. An unknown label selects the
+    /// latest version for prompts, and no version for skills.
     pub fn select(&self, kind: Kind, version: Option<&str>, label: Option<&str>) -> Option<&Stored> {
         if self.is_disabled {
             return None;
@@ -258,8 +259,8 @@ impl Resource {
         }
     }
 
-    /// Makes a draft. Without `wanted` its version is the next patch version. With `overwrite` it replaces a draft that is
-    /// there. Returns the version.
+    /// Creates a draft and returns its version. Without `wanted`, this is the next patch version. With `overwrite`, an
+    /// existing draft is replaced.
     ///
     /// # Errors
     /// See [`ResourceRefusal`].
@@ -305,7 +306,7 @@ impl Resource {
         Ok((version, contents))
     }
 
-    /// The wanted version, or the next one, if another version can be added under it.
+    /// Returns the requested version number, or the next one, if it is available.
     fn free_version(&self, wanted: Option<&str>) -> Result<Box<str>, ResourceRefusal> {
         let version: Box<str> = match wanted {
             Some(text) => {
@@ -332,18 +333,19 @@ impl Resource {
         )))
     }
 
-    /// The greatest version that was published. It may be offline now.
+    /// The highest version that was ever published. It may be offline now.
     pub fn newest(&self) -> Option<&Stored> {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         published.max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
-    /// The version whose description a skill has: the latest, or while clients get none, the one that was made last.
+    /// The version that provides a skill's description: the latest or, if none is online, the most recently created.
     pub fn described(&self) -> Option<&Stored> {
         self.latest().or(self.versions.last())
     }
 
-    /// The version of a skill's upload, which may name one. One that is not above the published ones becomes the next one.
+    /// Chooses the version for a skill upload, which may specify one. If that is not higher than all published
+    /// versions, the next version is used.
     pub fn upload_version(&self, named: Option<Version>) -> Version {
         let newest = self
             .newest()
@@ -370,7 +372,7 @@ impl Resource {
         Ok(vec![(version.into(), None)])
     }
 
-    /// Deletes all published versions but the `kept` greatest ones. The latest one stays, and so do those with a label.
+    /// Deletes all published versions except the `kept` highest ones, the latest one, and those with a label.
     pub fn delete_old(&mut self, kept: usize) -> Contents {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         let mut old: Vec<_> = published.map(|stored| stored.version.clone()).collect();
@@ -382,7 +384,7 @@ impl Resource {
         old.into_iter().map(|version| (version, None)).collect()
     }
 
-    /// The version after the greatest one.
+    /// The version that follows the highest one.
     pub fn next_version(&self) -> Version {
         let versions = self.versions.iter();
         let greatest = versions
@@ -394,7 +396,7 @@ impl Resource {
     /// Replaces the content of the draft.
     ///
     /// # Errors
-    /// There is none.
+    /// There is no draft.
     pub fn change_draft(&mut self, content: Content) -> Result<Contents, ResourceRefusal> {
         let draft = self
             .versions
@@ -413,14 +415,14 @@ impl Resource {
     /// Deletes the draft.
     ///
     /// # Errors
-    /// There is none.
+    /// There is no draft.
     pub fn delete_draft(&mut self) -> Result<Contents, ResourceRefusal> {
         let draft = self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone();
         self.versions.retain(|stored| stored.version != draft);
         Ok(vec![(draft, None)])
     }
 
-    /// Submits a version, or the draft if none is named. It is online afterwards. Returns its number.
+    /// Submits a version, or the draft if none is specified, and brings it online. Returns its number.
     ///
     /// # Errors
     /// There is no such version, or it is not a draft.
@@ -435,7 +437,7 @@ impl Resource {
         Ok(version)
     }
 
-    /// Publishes a version that was submitted. It is online already, unless somebody took it offline.
+    /// Publishes a submitted version. It is already online, unless it was taken offline.
     ///
     /// # Errors
     /// There is no such version, or it was not submitted.
@@ -490,10 +492,10 @@ impl Resource {
         Ok(())
     }
 
-    /// Replaces the labels. [`LATEST`] is ignored, because it belongs to the server.
+    /// Replaces the labels. [`LATEST`] is reserved and ignored.
     ///
     /// # Errors
-    /// A label names no published version, or there are too many.
+    /// A label does not point to a published version, or there are too many labels.
     pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), ResourceRefusal> {
         let labels: BTreeMap<_, _> = labels
             .into_iter()
@@ -533,7 +535,7 @@ impl Resource {
     }
 }
 
-/// Reads tags, separated by commas or as a JSON list.
+/// Parses tags from a comma-separated list or a JSON array.
 pub fn read_tags(text: &str) -> Vec<Box<str>> {
     let listed: Option<Vec<String>> = serde_json::from_str(text).ok();
     let listed = listed.unwrap_or_else(|| text.split(',').map(str::to_owned).collect());
@@ -544,7 +546,7 @@ pub fn read_tags(text: &str) -> Vec<Box<str>> {
 /// Checks the tags of a resource.
 ///
 /// # Errors
-/// One is too long, or there are too many.
+/// A tag is too long, or there are too many.
 pub fn check_tags(tags: &[Box<str>]) -> Result<(), ResourceRefusal> {
     if tags.len() <= LABELS_MAX && tags.iter().all(|tag| tag.len() <= NAME_BYTES_MAX) {
         return Ok(());
@@ -554,7 +556,7 @@ pub fn check_tags(tags: &[Box<str>]) -> Result<(), ResourceRefusal> {
     )))
 }
 
-/// A text of a client, cut for an error message.
+/// Truncates client input for an error message.
 fn cut(text: &str) -> Box<str> {
     text.chars()
         .take(super::version::LENGTH_MAX)

@@ -1,9 +1,9 @@
-//! Skills: folders with instructions for language models. Each has a `SKILL.md`, which begins with a name and a
+//! Skills: directories of instructions for language models. Each has a `SKILL.md`, which starts with a name and a
 //! description in YAML, and any other files.
 //!
-//! Whoever may write a skill can send any bytes as its zip file. So sizes are counted while it is unpacked, whatever it
-//! declares, and names that lead out of the folder and links are refused. A skill is packed once, and the bytes are
-//! kept: clients compare their MD5. No file is ever edited.
+//! A skill's zip file is untrusted input. Sizes are therefore counted during extraction, regardless of the declared
+//! sizes, and links and paths that escape the directory are rejected. A skill is packed once and the bytes are stored,
+//! because clients compare their MD5. Files are never modified.
 
 mod front_matter;
 
@@ -20,7 +20,7 @@ use crate::archive::paths;
 
 /// Maximum size of a zip file, in bytes.
 pub const PACKED_MAX: usize = 10 << 20;
-/// Maximum size of all files of an upload, in bytes.
+/// Maximum total size of the files in an upload, in bytes.
 pub const UNPACKED_MAX: usize = 50 << 20;
 /// Maximum number of files of an upload.
 pub const FILES_MAX: usize = 500;
@@ -28,14 +28,14 @@ pub const FILES_MAX: usize = 500;
 pub const NAME_MAX: usize = 64;
 /// Maximum length of a file's path, in bytes.
 const PATH_MAX: usize = 512;
-/// Maximum number of signatures of entries in a zip file. A file in it may be a zip file itself, so there can be more of
-/// them than entries; the index of so many takes a few MiB.
+/// Maximum number of entry signatures in a zip file. Nested zip files can add signatures beyond the number of entries.
+/// An index of this size takes a few MiB.
 const SIGNATURES_MAX: usize = 5_000;
-/// The file that makes a folder a skill.
+/// The file that marks a directory as a skill.
 pub const MAIN: &str = "SKILL.md";
-/// The file in which some registries note the version.
+/// The file in which some registries record the version.
 const META: &str = "_meta.json";
-/// Number of paths that a message lists.
+/// Maximum number of paths listed in a message.
 const LISTED_MAX: usize = 20;
 
 /// Files by path, with `/` between the parts.
@@ -44,9 +44,9 @@ pub type Files = BTreeMap<String, File>;
 /// A file of a skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct File {
-    /// Its bytes.
+    /// Content of the file.
     pub content: Vec<u8>,
-    /// Whether it may be run as a program.
+    /// Whether the file is executable.
     pub is_executable: bool,
 }
 
@@ -60,16 +60,16 @@ impl File {
     }
 }
 
-/// Why a skill is refused.
+/// Reason why a skill is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadSkill {
     /// The file cannot be read as a zip file.
     #[error("invalid zip file: {0}")]
     NoZip(String),
-    /// It exceeds a limit.
+    /// The upload exceeds a limit.
     #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
     TooLarge,
-    /// A file would lie outside of the folder, is a link, or cannot be written on every system.
+    /// A file is outside the directory, is a link, or has a name that is not valid on every operating system.
     #[error("file {0:?} is a link, is outside the skill directory, or has a name that is invalid on Windows")]
     Path(String),
     /// The encoding of a file's name is unknown.
@@ -80,13 +80,13 @@ pub enum BadSkill {
     /// There is no `SKILL.md`.
     #[error("the zip file contains no SKILL.md")]
     NoMain,
-    /// One skill was expected.
+    /// The upload contains several skills, but one was expected.
     #[error("the zip file contains multiple skills ({0}): upload them one by one, or use upload/batch")]
     Several(String),
-    /// Two folders of an upload have skills of one name.
+    /// Two directories in an upload contain skills with the same name.
     #[error("two directories contain a skill named {0}: rename one of them")]
     Twice(String),
-    /// `SKILL.md` has other bytes than UTF-8 in this line.
+    /// `SKILL.md` contains invalid UTF-8 in this line.
     #[error("SKILL.md, line {0}: invalid UTF-8; save the file as UTF-8")]
     Encoding(usize),
     /// `SKILL.md` has no front matter.
@@ -94,18 +94,18 @@ pub enum BadSkill {
         "SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)"
     )]
     NoBlock,
-    /// A line of the front matter cannot be read.
+    /// A line of the front matter cannot be parsed.
     #[error(
         "SKILL.md, line {0}: invalid YAML; use only NAME: VALUE between the --- lines, and quote multi-line values"
     )]
     Line(usize),
-    /// The front matter lacks a field.
+    /// A field is missing from the front matter.
     #[error("SKILL.md has no {0}: add it to the front matter, between the --- lines")]
     Missing(&'static str),
-    /// The name in this line cannot be used.
+    /// The name in this line is invalid.
     #[error("SKILL.md, line {0}: {1}")]
     NameAt(usize, Box<BadSkill>),
-    /// The version in a file cannot be used.
+    /// The version in a file is invalid.
     #[error("{place}: version {version:?} is not a semantic version such as 1.2.0")]
     Version {
         /// File and line.
@@ -113,7 +113,7 @@ pub enum BadSkill {
         /// The version as it is written.
         version: String,
     },
-    /// The name cannot be used.
+    /// The name is invalid.
     #[error("the name {0:?} must have 1 to {NAME_MAX} lower-case letters, digits and single hyphens")]
     Name(String),
 }
@@ -123,7 +123,7 @@ pub enum BadSkill {
 pub struct Skill {
     /// Name of the skill.
     pub name: String,
-    /// What it is for.
+    /// Description of the skill.
     pub description: String,
     /// The version in its `SKILL.md`, or in `_meta.json` beside it. An error matters only for a new version.
     pub version: Result<Option<Version>, BadSkill>,
@@ -134,7 +134,7 @@ pub struct Skill {
 /// Checks the name of a skill.
 ///
 /// # Errors
-/// It cannot be used.
+/// The name is invalid.
 pub fn check_name(name: &str) -> Result<(), BadSkill> {
     let is_part = |part: &str| {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
@@ -146,7 +146,7 @@ pub fn check_name(name: &str) -> Result<(), BadSkill> {
     Err(BadSkill::Name(name.chars().take(NAME_MAX).collect()))
 }
 
-/// Unpacks a zip file within the limits. Files that macOS adds are left out.
+/// Unpacks a zip file within the limits. Metadata files added by macOS are skipped.
 ///
 /// # Errors
 /// See [`BadSkill`].
@@ -167,7 +167,7 @@ pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
         let name = entry.name().map_err(|error| no_zip(&error))?;
         let unknown = || BadSkill::PathEncoding(name.chars().take(PATH_MAX).collect());
         let path = paths::normal(&paths::decoded(entry.name_raw(), &name).ok_or_else(unknown)?);
-        // The entry `./` is the folder itself.
+        // The entry `./` is the root directory.
         if path.is_empty() && entry.is_dir() {
             continue;
         }
@@ -180,7 +180,7 @@ pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
         if files.len() == FILES_MAX {
             return Err(BadSkill::TooLarge);
         }
-        // An honest file tells its size. Whatever it tells, no more than the limit is unpacked.
+        // Check the declared size first. Extraction stops at the limit even if that size is false.
         if entry.size() > rest {
             return Err(BadSkill::TooLarge);
         }
@@ -200,7 +200,7 @@ pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
     Ok(files)
 }
 
-/// Whether a path stays within its folder on every system.
+/// Whether a path stays within its directory on every operating system.
 pub fn is_inside(path: &str) -> bool {
     let is_name = |part: &str| !matches!(part, "" | "." | "..");
     let whole = path.strip_suffix('/').unwrap_or(path);
@@ -213,7 +213,7 @@ fn is_of_macos(path: &str) -> bool {
         .any(|part| part == "__MACOSX" || part == ".DS_Store" || part.starts_with("._"))
 }
 
-/// The outermost folders that have a `SKILL.md`. Each ends with `/`, unless it is empty.
+/// The outermost directories that contain a `SKILL.md`. Each path ends with `/`, unless it is empty.
 fn folders_of_skills(files: &Files) -> Vec<String> {
     let mains = files.keys().filter_map(|path| path.strip_suffix(MAIN));
     let all: Vec<_> = mains
@@ -227,7 +227,7 @@ fn folders_of_skills(files: &Files) -> Vec<String> {
     outermost.map(|folder| (*folder).to_owned()).collect()
 }
 
-/// The files and folders of an upload that belong to no skill. A folder stands for all that is in it.
+/// The files and directories of an upload that belong to no skill. A directory represents all its contents.
 pub fn outside(files: &Files) -> BTreeSet<String> {
     let folders = folders_of_skills(files);
     let mut found = BTreeSet::new();
@@ -242,7 +242,7 @@ pub fn outside(files: &Files) -> BTreeSet<String> {
     found
 }
 
-/// Paths for a message.
+/// Formats paths for a message.
 pub fn listed(paths: impl IntoIterator<Item = String>) -> String {
     let mut paths = paths.into_iter();
     let first: Vec<_> = paths.by_ref().take(LISTED_MAX).collect();
@@ -252,14 +252,14 @@ pub fn listed(paths: impl IntoIterator<Item = String>) -> String {
     }
 }
 
-/// Takes the files of a folder out of all.
+/// Removes the files of a directory from `files` and returns them.
 fn take_folder(files: &mut Files, folder: &str) -> Files {
     let inside = files.extract_if(.., |path, _| path.starts_with(folder));
     let inside = inside.filter_map(|(path, file)| Some((path.strip_prefix(folder)?.to_owned(), file)));
     inside.collect()
 }
 
-/// The version that the files name.
+/// The version declared in the files.
 fn version_in(fields: &front_matter::Fields, files: &Files) -> Result<Option<Version>, BadSkill> {
     let in_main = fields.get("version").or(fields.get("metadata.version"));
     let in_main = in_main.map(|field| (format!("{MAIN}, line {}", field.line), field.text.clone()));
@@ -281,7 +281,7 @@ fn version_in(fields: &front_matter::Fields, files: &Files) -> Result<Option<Ver
 }
 
 impl Skill {
-    /// Reads the skill in these files. It may lie in a folder; [`outside`] names what lies beside that.
+    /// Reads the skill in these files. It may be in a subdirectory; [`outside`] lists the files outside it.
     ///
     /// # Errors
     /// See [`BadSkill`].
@@ -304,7 +304,7 @@ impl Skill {
         })
     }
 
-    /// Reads all skills of an upload, however deep they lie. Returns the reason for everything else.
+    /// Reads all skills in an upload, at any depth. Also returns the reason why each remaining path was skipped.
     pub fn each_of(mut files: Files) -> (Vec<Skill>, Vec<(String, BadSkill)>) {
         let others = outside(&files).into_iter();
         let mut failed: Vec<_> = others.map(|path| (path, BadSkill::NoMain)).collect();
@@ -322,7 +322,7 @@ impl Skill {
         (skills, failed)
     }
 
-    /// Reads a skill as it is stored.
+    /// Reads a skill from its stored zip file.
     ///
     /// # Errors
     /// See [`BadSkill`].
@@ -330,7 +330,7 @@ impl Skill {
         Skill::of_files(unpack(packed)?)
     }
 
-    /// Whether the files of both have the same contents, apart from the version that they name.
+    /// Whether both skills have the same file contents, ignoring the declared version.
     pub fn has_contents_of(&self, other: &Skill) -> bool {
         let [own, others] = [self, other].map(|skill| skill.files.iter().filter(|(path, _)| *path != META));
         own.clone().count() == others.clone().count()
@@ -342,7 +342,7 @@ impl Skill {
             })
     }
 
-    /// As [`Skill::has_contents_of`], and the same files are executable.
+    /// Like [`Skill::has_contents_of`], and also compares the executable flags.
     pub fn is_like(&self, other: &Skill) -> bool {
         let [own, others] = [self, other].map(|skill| {
             let programs = skill.files.iter().filter(|(_, file)| file.is_executable);
@@ -390,7 +390,7 @@ impl Skill {
         Ok(skill)
     }
 
-    /// The skill as [`Skill::of_card`] reads it. Files that are not text have no content there.
+    /// Serializes the skill in the format that [`Skill::of_card`] reads. The content of binary files is omitted.
     pub fn card(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != MAIN);
         let resource = others.map(|(path, file)| {
@@ -415,7 +415,7 @@ impl Skill {
         })
     }
 
-    /// Packs the skill in a folder of its name. The same skill gives the same bytes.
+    /// Packs the skill into a directory named after it. The output is deterministic.
     ///
     /// # Errors
     /// The zip file is too large.
@@ -424,7 +424,7 @@ impl Skill {
     }
 }
 
-/// Packs files into a folder, whose name ends with `/` unless it is empty. The same files give the same bytes.
+/// Packs files into a directory, whose name must end with `/` unless it is empty. The output is deterministic.
 ///
 /// # Errors
 /// The zip file is too large.

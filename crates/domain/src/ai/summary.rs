@@ -1,4 +1,4 @@
-//! What the summaries of MCP servers and agents have in common: the list of their versions, and which one is the latest.
+//! Code shared by the summaries of MCP servers and agents: the list of versions, and the latest version.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::{Object, list, text, version};
 const DETAILS: &str = "versionDetails";
 const LATEST: &str = "latestPublishedVersion";
 
-/// Reads the content of a summary. `None` if it is not an object with a name: somebody may have edited it.
+/// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
 pub(super) fn read(content: &[u8]) -> Option<Object> {
     let summary: Object = serde_json::from_slice(content).ok()?;
     text(&summary, "name")?;
@@ -20,13 +20,13 @@ pub(super) fn versions(summary: &Object) -> impl Iterator<Item = &str> {
     versions.filter_map(|detail| text(detail.as_object()?, "version"))
 }
 
-/// The version for clients that name none. Without a published one it is the greatest.
+/// The version for clients that specify none. Falls back to the highest version if none is marked as latest.
 pub(super) fn latest(summary: &Object) -> Option<&str> {
     let published = text(summary, LATEST);
     published.or_else(|| versions(summary).max_by(|one, other| version::compare(one, other)))
 }
 
-/// The details of all versions. The field `mark` of each tells whether it is the latest.
+/// The details of all versions, with the field `mark` set to whether the version is the latest.
 pub(super) fn marked(summary: &Object, mark: &str) -> Value {
     let latest = latest(summary);
     let mut all = list(summary, DETAILS).to_vec();
@@ -37,7 +37,8 @@ pub(super) fn marked(summary: &Object, mark: &str) -> Value {
     all.into()
 }
 
-/// Removes a version. If it was the latest, the greatest remaining one is. Returns whether any is left.
+/// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any version
+/// remains.
 pub(super) fn remove(summary: &mut Object, version: &str, mark: &str) -> bool {
     let mut all = list(summary, DETAILS).to_vec();
     all.retain(|detail| detail.get("version").is_some_and(|found| found != version));

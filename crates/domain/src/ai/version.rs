@@ -1,4 +1,4 @@
-//! Versions of prompts and skills, ordered as Semantic Versioning says.
+//! Versions of prompts and skills, ordered according to Semantic Versioning.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -15,7 +15,7 @@ pub struct Version {
 }
 
 impl Version {
-    /// The first version of something that names none.
+    /// The default first version.
     pub fn first() -> Version {
         Version {
             numbers: [0, 0, 1],
@@ -23,12 +23,12 @@ impl Version {
         }
     }
 
-    /// Reads a complete version.
+    /// Parses a complete version.
     pub fn parse(text: &str) -> Option<Version> {
         Version::read(text, false)
     }
 
-    /// As [`Version::parse`]. Missing numbers are 0, so `1.0` and `v1` are `1.0.0`.
+    /// Like [`Version::parse`], but missing numbers default to 0, so `1.0` and `v1` are `1.0.0`.
     pub fn parse_short(text: &str) -> Option<Version> {
         Version::read(text.trim().trim_start_matches(['v', 'V']), true)
     }
@@ -82,7 +82,7 @@ impl Version {
     }
 }
 
-/// A number without leading zeros.
+/// Parses a number without leading zeros.
 fn whole_number(digits: &str) -> Option<u64> {
     let is_right =
         digits.bytes().all(|byte| byte.is_ascii_digit()) && (digits == "0" || !digits.starts_with('0'));
@@ -119,7 +119,7 @@ impl PartialOrd for Version {
     }
 }
 
-/// The parts of a pre-release in their order: numbers come before texts.
+/// The identifiers of a pre-release as sort keys: numeric ones sort before alphanumeric ones.
 fn parts(pre_release: &str) -> impl Iterator<Item = (bool, u64, &str)> {
     pre_release.split('.').map(|part| match whole_number(part) {
         Some(number) => (false, number, ""),
@@ -127,7 +127,7 @@ fn parts(pre_release: &str) -> impl Iterator<Item = (bool, u64, &str)> {
     })
 }
 
-/// Orders any texts: those that are versions come after all others.
+/// Compares arbitrary strings: valid versions sort after all others.
 pub fn compare(one: &str, other: &str) -> Ordering {
     let versions = (Version::parse_short(one), Version::parse_short(other));
     versions.0.cmp(&versions.1).then_with(|| one.cmp(other))

@@ -1,7 +1,7 @@
-//! The two formats of the list that Nacos adds to archives: `.meta.yml`, which is not YAML and contains only
-//! applications, and `.metadata.yml`.
+//! The two manifest formats that Nacos adds to archives: `.meta.yml`, which is not YAML and contains only application
+//! names, and `.metadata.yml`.
 //!
-//! Nacos and r-nacos ignore fields of `.metadata.yml` that they do not know. rnacos writes all attributes there.
+//! Nacos and r-nacos ignore unknown fields in `.metadata.yml`. rnacos writes all attributes there.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -15,7 +15,7 @@ use super::old_yaml::{self, Original};
 use super::{About, paths};
 use crate::model::{Attributes, ConfigType};
 
-/// Format of the list in an archive.
+/// Format of an archive's manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// `.meta.yml`: one line `group.dataId.app=name` for each config with an application.
@@ -24,25 +24,25 @@ pub enum Form {
     V2,
 }
 
-/// Attributes of the configs in an archive, as given by its list.
+/// Attributes of the configs in an archive, as given by its manifest.
 #[derive(Debug, Default)]
 pub(super) enum Manifest {
-    /// The archive has no list. The type of each config is guessed from its data id.
+    /// The archive has no manifest. The type of each config is inferred from its Data ID.
     #[default]
     Missing,
-    /// Applications by the text before `.app=`.
+    /// Application names, keyed by the text before `.app=`.
     V1(HashMap<String, String>),
     /// Configs by the path of their entry.
     V2(BTreeMap<String, About>),
 }
 
 impl Form {
-    /// The format whose list has this file name.
+    /// The format whose manifest has this file name.
     pub(super) fn of(name: &str) -> Option<Form> {
         [Form::V1, Form::V2].into_iter().find(|form| form.name() == name)
     }
 
-    /// File name of the list.
+    /// File name of the manifest.
     pub(super) fn name(self) -> &'static str {
         match self {
             Form::V1 => ".meta.yml",
@@ -57,7 +57,7 @@ impl Form {
         }
     }
 
-    /// The complete text of the list.
+    /// Finishes the manifest and returns its complete text.
     pub(super) fn whole(self, text: String) -> String {
         match self {
             Form::V2 if text == self.beginning() => "metadata: []\n".to_owned(),
@@ -65,7 +65,7 @@ impl Form {
         }
     }
 
-    /// Adds a config to the list. Fields are sorted by name, as in files of Nacos.
+    /// Adds a config to the manifest. Fields are sorted by name, as in Nacos.
     pub(super) fn add(self, about: &About, path: &str, text: &mut String) {
         let Attributes {
             kind,
@@ -119,10 +119,10 @@ impl Form {
         }
     }
 
-    /// Parses the list of an archive that has so many other files.
+    /// Parses the manifest of an archive that has `files` other files.
     ///
     /// # Errors
-    /// The reason why it is not valid.
+    /// The reason why the manifest is invalid.
     pub(super) fn read(self, text: &[u8], files: usize) -> Result<Manifest, String> {
         match self {
             Form::V1 => {
@@ -132,7 +132,7 @@ impl Form {
                     let (key, name) = line.split_once(".app=")?;
                     Some((key.to_owned(), name.to_owned()))
                 };
-                // Other lines are ignored. Nacos would refuse the whole archive because of them.
+                // Other lines are ignored. Nacos would reject the entire archive because of them.
                 Ok(Manifest::V1(lines.filter_map(pair).collect()))
             }
             Form::V2 => {
@@ -152,13 +152,13 @@ impl Form {
     }
 }
 
-/// File name of the list with all attributes.
+/// File name of the V2 manifest, which has all attributes.
 pub const LIST: &str = ".metadata.yml";
 
-/// The configs in a list with all attributes, by their paths.
+/// Parses a V2 manifest into configs by path.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the manifest is invalid.
 pub fn read_list(text: &[u8]) -> Result<BTreeMap<String, About>, String> {
     let read = decode(text)
         .map_err(str::to_owned)
@@ -166,7 +166,7 @@ pub fn read_list(text: &[u8]) -> Result<BTreeMap<String, About>, String> {
     read.map_err(|reason| Form::V2.wrong(reason))
 }
 
-/// A list with all attributes of these configs, by their paths.
+/// Serializes configs by path as a V2 manifest.
 pub fn write_list(configs: &BTreeMap<String, About>) -> String {
     let mut text = Form::V2.beginning().to_owned();
     for (path, about) in configs {
@@ -175,7 +175,7 @@ pub fn write_list(configs: &BTreeMap<String, About>) -> String {
     Form::V2.whole(text)
 }
 
-/// The text of a list. Editors on Windows write a byte order mark, and UTF-16 after some of them.
+/// Decodes a manifest. Windows editors write a byte order mark, and some use UTF-16.
 fn decode(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
     let (text, _, is_broken) = UTF_8.decode(text);
     if is_broken {
@@ -185,7 +185,7 @@ fn decode(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
     }
 }
 
-/// The key of a config in the list. Only the last dot of the data id is replaced by `~`.
+/// The key of a config in a V1 manifest. Only the last dot of the Data ID is replaced by `~`.
 fn v1_key(group: &str, data_id: &str) -> String {
     match data_id.rsplit_once('.') {
         Some((before, ending)) => format!("{group}.{before}~{ending}"),
@@ -194,8 +194,8 @@ fn v1_key(group: &str, data_id: &str) -> String {
 }
 
 impl Manifest {
-    /// Removes and returns the config of an entry. `None` if the entry is not in the list, was already taken, or is not a
-    /// config.
+    /// Removes and returns the config of an entry. `None` if the entry is not in the manifest, was already taken, or is
+    /// not a config.
     pub(super) fn take(&mut self, path: &str) -> Option<About> {
         if let Manifest::V2(rows) = self {
             return rows.remove(path);
@@ -229,7 +229,7 @@ impl Manifest {
     }
 }
 
-/// Reads the list as YAML 1.1, which Nacos writes, and otherwise as YAML 1.2.
+/// Parses the manifest as YAML 1.1, which Nacos writes, and falls back to YAML 1.2.
 fn rows_of_any_version(text: &str) -> Result<BTreeMap<String, About>, String> {
     let as_it_is = || rows(text, &Original::default());
     match old_yaml::rewritten(text) {
@@ -238,12 +238,12 @@ fn rows_of_any_version(text: &str) -> Result<BTreeMap<String, About>, String> {
     }
 }
 
-/// Parses `metadata`, a list of objects whose values are all texts. Scalars are read as texts even where YAML has
-/// another type for them, so that a name such as `0o17` is kept.
+/// Parses `metadata`, a list of objects whose values are all strings. Scalars are read as strings even if YAML would
+/// give them another type, so that a name such as `0o17` is preserved.
 fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, String> {
     let (mut rows, mut depth) = (BTreeMap::new(), 0);
     let (mut row, mut name) = (BTreeMap::new(), None::<String>);
-    // Line of the newest name, from 1. A block begins in the next one.
+    // Line of the most recent key, starting at 1. A block scalar starts on the next line.
     let mut line = 0;
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| error.to_string())?;
@@ -295,7 +295,7 @@ fn binary(value: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// A config of the list, with the path of its entry.
+/// Converts a manifest row into a config and the path of its entry.
 fn about(mut row: BTreeMap<String, String>) -> Option<(String, About)> {
     let mut text = |name: &str| row.remove(name).map(String::into_boxed_str);
     let named = |text: Option<Box<str>>| text.filter(|text| !text.trim().is_empty()).map(String::from);
@@ -319,8 +319,8 @@ fn about(mut row: BTreeMap<String, String>) -> Option<(String, About)> {
     Some((path, about))
 }
 
-/// The type with this name. People also write file extensions such as `yml`. A missing or unknown type is guessed from
-/// the data id.
+/// Parses a config type. Also accepts file extensions such as `yml`. A missing or unknown type is inferred from the
+/// Data ID.
 fn kind(name: &str, data_id: &str) -> ConfigType {
     let name = name.trim().to_ascii_lowercase();
     if let Some(known) = ConfigType::ALL.into_iter().find(|kind| kind.as_str() == name) {
@@ -332,7 +332,8 @@ fn kind(name: &str, data_id: &str) -> ConfigType {
     }
 }
 
-/// Writes a text so that every YAML reader gets the same text: unquoted if it has no special meaning, otherwise quoted.
+/// Writes a string so that every YAML parser reads it back unchanged: unquoted if it has no special meaning, otherwise
+/// quoted.
 fn scalar(value: &str, text: &mut String) {
     if is_plain(value) {
         text.push_str(value);

@@ -1,9 +1,9 @@
 //! Zip archives of configs in the format of Nacos and r-nacos: an entry `group/dataId` for the content of each config,
-//! and a list of their other attributes (`manifest`).
+//! and a manifest with their other attributes (`manifest`).
 //!
 //! Configs are read and written one at a time. Names in an archive are never used as file paths.
 //!
-//! People unpack archives, edit the files and pack them again. `paths` finds the configs in what they pack.
+//! Users unpack archives, edit the files and repack them. `paths` locates the configs in such archives.
 
 mod manifest;
 mod old_yaml;
@@ -25,10 +25,10 @@ pub use manifest::{Form, LIST, read_list, write_list};
 
 use crate::model::{Attributes, ConfigType};
 
-/// Maximum size of the list, which is read into memory as a whole.
+/// Maximum size of the manifest, which is read into memory entirely.
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
-/// Entry that names the configs which the format has no place for.
+/// Entry that lists the configs which the format cannot represent.
 const LEFT_OUT: &str = "not-exported.txt";
 
 /// Name and attributes of a config, without its content.
@@ -36,7 +36,7 @@ const LEFT_OUT: &str = "not-exported.txt";
 pub struct About {
     /// Group of the config.
     pub group: String,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: String,
     /// Attributes of the config: type, application, tags and others.
     pub attributes: Attributes,
@@ -47,12 +47,12 @@ pub struct Writer<W: Write> {
     zip: ZipWriter<StreamWriter<W>>,
     form: Form,
     manifest: String,
-    /// Configs that cannot be written, one a line.
+    /// Configs that cannot be written, one per line.
     left_out: String,
 }
 
 impl<W: Write> Writer<W> {
-    /// Begins an archive.
+    /// Starts a new archive.
     pub fn new(inner: W, form: Form) -> Writer<W> {
         Writer {
             zip: ZipWriter::new_stream(inner),
@@ -62,8 +62,8 @@ impl<W: Write> Writer<W> {
         }
     }
 
-    /// Adds a config. The older list has no place for an encrypted data key. A config with a key is left out there,
-    /// because nobody could read it without the key. The archive then has an entry that says so.
+    /// Adds a config. The V1 manifest cannot store an encrypted data key, so a config with a key is skipped: it could
+    /// not be decrypted. The archive then has an entry that lists the skipped configs.
     ///
     /// # Errors
     /// Writing to the destination fails.
@@ -81,7 +81,7 @@ impl<W: Write> Writer<W> {
         self.entry(&path, content)
     }
 
-    /// Writes the list and completes the archive.
+    /// Writes the manifest and finishes the archive.
     ///
     /// # Errors
     /// Writing to the destination fails.
@@ -93,7 +93,7 @@ impl<W: Write> Writer<W> {
             self.entry(LEFT_OUT, format!("{why}{left_out}").as_bytes())?;
         }
         let manifest = std::mem::take(&mut self.manifest);
-        // Nacos adds the older list only if it has lines.
+        // Nacos adds the V1 manifest only if it is not empty.
         if !manifest.is_empty() {
             self.entry(self.form.name(), self.form.whole(manifest).as_bytes())?;
         }
@@ -110,16 +110,16 @@ impl<W: Write> Writer<W> {
 /// Reason why a file cannot be read as an archive of configs.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    /// It is damaged or not a zip file.
+    /// The file is corrupt or not a zip file.
     #[error("invalid zip file: {0}")]
     NoZip(String),
-    /// It contains no config.
+    /// The archive contains no config.
     #[error("the file contains no configs")]
     Empty {
         /// Names of the files that the archive contains instead.
         unrecognized: Vec<String>,
     },
-    /// The list of attributes is invalid.
+    /// The manifest is invalid.
     #[error("{0}")]
     Manifest(String),
 }
@@ -129,15 +129,15 @@ pub trait Source: Read + Seek + Send {}
 
 impl<T: Read + Seek + Send> Source for T {}
 
-/// Where and how the content of an entry is stored. The index of the zip package needs ten times the memory, which counts
-/// with hundreds of thousands of configs.
+/// Where and how the content of an entry is stored. The index of the `zip` crate needs ten times as much memory, which
+/// matters with hundreds of thousands of configs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryLocation {
     /// Position of the first byte in the file.
     start: u64,
     stored_bytes: u64,
     crc32: u32,
-    /// `None` for a method that this server cannot read, and for encrypted entries.
+    /// `None` for an unsupported compression method, and for encrypted entries.
     method: Option<Method>,
 }
 
@@ -167,7 +167,7 @@ impl EntryLocation {
 /// An open archive. The contents are read one at a time.
 pub struct Archive {
     source: Box<dyn Source>,
-    /// The configs with the places of their contents. Shared, because there may be hundreds of thousands.
+    /// The configs with the locations of their contents. Shared, because there may be hundreds of thousands.
     configs: Arc<[(EntryLocation, About)]>,
     unrecognized: Vec<String>,
     /// Number of files in the archive among `unrecognized`. The names of missing files follow them.
@@ -204,7 +204,7 @@ impl Archive {
         let mut source = zip.into_inner();
         let root = paths::root(names.iter().map(|(_, name)| name.as_str()));
         let of_root = |name: &str| name.strip_prefix(&*root).map(str::to_owned);
-        // If an archive has both lists, the first one is used, as in Nacos.
+        // If an archive has both manifests, the first one is used, as in Nacos.
         let listed = names
             .iter()
             .find_map(|(place, name)| Some((*place, Form::of(&of_root(name)?)?)));
@@ -242,12 +242,12 @@ impl Archive {
         })
     }
 
-    /// The configs in the order of the archive, with the places of their contents.
+    /// The configs in archive order, with the locations of their contents.
     pub fn configs(&self) -> Arc<[(EntryLocation, About)]> {
         Arc::clone(&self.configs)
     }
 
-    /// Entries that are not configs or not in the list, and names in the list without an entry.
+    /// Entries that are not configs or not in the manifest, and names in the manifest without an entry.
     pub fn unrecognized(&self) -> &[String] {
         &self.unrecognized
     }
@@ -262,7 +262,7 @@ impl Archive {
     /// A config with its content. `position` is an index into [`Archive::configs`].
     ///
     /// # Errors
-    /// The content is damaged, larger than `bytes_max`, or not UTF-8.
+    /// The content is corrupt, larger than `bytes_max`, or not UTF-8.
     pub fn config(&mut self, position: usize, bytes_max: usize) -> Result<(About, String), String> {
         let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
         let content = read(&mut self.source, *place, bytes_max as u64)?;
@@ -271,7 +271,7 @@ impl Archive {
     }
 }
 
-/// Reads a content up to `bytes_max`, whatever size it declares.
+/// Reads at most `bytes_max` bytes of an entry, regardless of its declared size.
 fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> Result<Vec<u8>, String> {
     let method = place
         .method
@@ -300,7 +300,7 @@ fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> R
     Ok(content)
 }
 
-/// Name of the type of a config according to its data id.
+/// Infers the name of a config's type from its Data ID.
 pub fn kind_of(data_id: &str) -> &'static str {
     ConfigType::of_file(data_id).as_str()
 }

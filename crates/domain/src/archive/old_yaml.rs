@@ -1,21 +1,21 @@
-//! Nacos writes YAML 1.1, and the parser reads YAML 1.2. This rewrites the characters in which they differ, and puts them
-//! back into the values.
+//! Nacos writes YAML 1.1, and the parser reads YAML 1.2. This module replaces the characters that the two treat
+//! differently, and restores them in the parsed values.
 
 /// Characters that end a line only in YAML 1.1.
 const BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 /// The byte order mark. Only YAML 1.1 allows it in a value without quotes.
 const MARK: char = '\u{feff}';
 
-/// What a file had in the places that were rewritten. The default is for a file that is parsed as it is.
+/// The original characters at the replaced positions. The default value is for a file that is parsed unchanged.
 #[derive(Debug, Default)]
 pub(super) struct Original {
     /// The character that ended each line.
     breaks: Vec<char>,
-    /// The character that stands for [`MARK`]; the file does not have it.
+    /// The placeholder for [`MARK`]: a character that does not occur in the file.
     stand_in: Option<char>,
 }
 
-/// The text as YAML 1.2; `None` if it has none of these characters.
+/// Converts the text to YAML 1.2; `None` if it contains none of these characters.
 pub(super) fn rewritten(text: &str) -> Option<(String, Original)> {
     if !text.contains(BREAKS) && !text.contains(MARK) {
         return None;
@@ -36,7 +36,8 @@ pub(super) fn rewritten(text: &str) -> Option<(String, Original)> {
 }
 
 impl Original {
-    /// A value as the file has it. `block_after` is the line, from 1, after which the value begins as a literal block.
+    /// Restores the original characters in a value. `block_after` is the line, starting at 1, after which the value
+    /// begins as a literal block.
     pub(super) fn value(&self, value: &str, block_after: Option<usize>) -> String {
         let breaks = block_after.and_then(|line| self.breaks.get(line..));
         let mut breaks = breaks.unwrap_or_default().iter().copied();

@@ -2,17 +2,17 @@
 
 use std::borrow::Cow;
 
-/// Path of a config's entry in archives of all servers.
+/// Standard path of a config's entry, as used by all servers.
 pub(super) fn usual(group: &str, data_id: &str) -> String {
     format!("{group}/{data_id}")
 }
 
-/// Path of a config's entry. It differs from the usual one for names that would mean something else in a path.
+/// Path of a config's entry. It differs from the standard path for names that have a special meaning in a path.
 pub(super) fn of(group: &str, data_id: &str) -> String {
     usual(&escaped(group), &escaped(data_id))
 }
 
-/// Replaces the characters of a name that separate folders, and those of the names `.` and `..`, which mean folders.
+/// Escapes path separators in a name, and the special names `.` and `..`.
 fn escaped(name: &str) -> String {
     match name {
         "." => "%2E".to_owned(),
@@ -21,10 +21,11 @@ fn escaped(name: &str) -> String {
     }
 }
 
-/// The name of an entry; `None` if its encoding cannot be told. `western` is the name read as code page 437.
+/// Decodes the name of an entry; `None` if its encoding cannot be detected. `western` is the name decoded as code page
+/// 437.
 ///
-/// Windows writes names in the code page of its language, and does not say which. Common Chinese characters in GBK are
-/// pairs of bytes from A1 on. Western names have single letters with accents between those of ASCII.
+/// Windows writes names in the code page of its locale, without recording which one. Common Chinese characters in GBK
+/// are pairs of bytes from A1 upward. Western names have single accented letters between ASCII letters.
 pub(crate) fn decoded<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str>> {
     if let Ok(name) = std::str::from_utf8(raw) {
         return Some(name.into());
@@ -39,7 +40,7 @@ pub(crate) fn decoded<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str
     is_western.then_some(western.into())
 }
 
-/// A path as most programs write it. Some on Windows separate folders by `\`, and some begin paths with `./`.
+/// Normalises a path. Some Windows tools use `\` as the separator, and some tools start paths with `./`.
 pub(crate) fn normal(path: &str) -> String {
     let path = if path.contains('/') {
         path.to_owned()
@@ -49,16 +50,16 @@ pub(crate) fn normal(path: &str) -> String {
     path.strip_prefix("./").unwrap_or(&path).to_owned()
 }
 
-/// Whether Windows or macOS has added this file to the folder or archive.
+/// Whether Windows or macOS added this file to the directory or archive.
 pub(super) fn is_of_system(path: &str) -> bool {
     let mut parts = path.split('/');
     parts.any(|part| matches!(part, "__MACOSX" | ".DS_Store" | "Thumbs.db"))
 }
 
-/// The folder that contains the groups, with a `/` at its end; empty if the groups are not in a folder.
+/// The directory that contains the groups, with a trailing `/`; empty if the groups are at the top level.
 ///
-/// It is the folder of the list. Without a list it is the folder around everything, if all files are too deep for a
-/// config.
+/// This is the directory of the manifest. Without a manifest, it is the common parent directory, if all files are
+/// nested too deeply to be configs.
 pub(super) fn root<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> String {
     let paths = paths.filter(|path| !is_of_system(path) && !path.ends_with(super::LEFT_OUT));
     let folder = |path: &str| path.rfind('/').map_or(0, |end| end + 1);

@@ -1,4 +1,4 @@
-//! Reading archives written by this module, by other programs, and by people who pack them again.
+//! Tests of reading archives written by this module or by other programs, or repacked by users.
 
 use std::io::Cursor;
 
@@ -58,7 +58,7 @@ fn foreign(entries: &[(&str, &str)]) -> Bytes {
     zip.finish().expect("a file").into_inner().into()
 }
 
-/// Texts that YAML or a zip file could change.
+/// Strings that YAML or a zip file could alter.
 const TEXTS: [&str; 26] = [
     "",
     "plain",
@@ -88,7 +88,7 @@ const TEXTS: [&str; 26] = [
     "{\"type\":\"object\"}",
 ];
 
-/// Legal names, also those that mean something else in a path or in an archive.
+/// Valid names, including those with a special meaning in a path or an archive.
 const NAMES: [&str; 12] = [
     "G",
     "a.yaml",

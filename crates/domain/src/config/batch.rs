@@ -1,4 +1,4 @@
-//! Several changes of configs that are made together: all of them, or none.
+//! Atomic batches of config changes: either all are applied, or none.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,39 +12,39 @@ use crate::model::{ConfigKey, Md5};
 pub struct Step {
     /// The change.
     pub change: StepChange,
-    /// What must be there before it.
+    /// Precondition of the change.
     pub expected: Expected,
 }
 
-/// What a step does to a version of a config.
+/// The operation that a step performs on a config version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepChange {
-    /// Publishes it. [`Publish::expectation`] and [`Publish::earlier`] are not used in a batch.
+    /// Publishes the version. [`Publish::expectation`] and [`Publish::earlier`] are not used in a batch.
     Publish(Box<Publish>),
-    /// Removes it. It is not an error if there is none, unless the step expects one.
+    /// Removes the version. A missing version is not an error, unless the step expects one.
     Remove(Removal),
 }
 
-/// What a step expects of the version that it changes. This is stricter than [`Expectation`](super::Expectation), which
+/// Precondition on the version that a step changes. This is stricter than [`Expectation`](super::Expectation), which
 /// accepts a missing version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expected {
-    /// Anything may be there, or nothing.
+    /// No precondition.
     #[default]
     Anything,
-    /// There is no such version.
+    /// The version must not exist.
     Nothing,
-    /// There is one, and its content has this MD5.
+    /// The version must exist, and its content must have this MD5.
     Content(Md5),
 }
 
-/// Reason why a step, and with it the whole batch, changes nothing.
+/// Reason why a step, and with it the entire batch, is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum StepRefusal {
-    /// Something else is there than the step expects.
+    /// The precondition of the step is not met.
     #[error("somebody has changed it meanwhile")]
     Unexpected,
-    /// The variant cannot be published.
+    /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
 }
@@ -52,16 +52,16 @@ pub enum StepRefusal {
 /// The versions of a config.
 #[derive(Clone, Debug)]
 pub struct Stored {
-    /// The version for all clients, if there is one.
+    /// The stable version, if there is one.
     pub formal: Option<Arc<Entry>>,
-    /// The variants for some clients.
+    /// The gray versions.
     pub grays: GrayVersions,
 }
 
-/// A step that can be carried out.
+/// A validated step with its result.
 #[derive(Debug)]
 pub struct Decided<'a> {
-    /// The versions before it.
+    /// The versions before the step.
     pub before: Stored,
     /// Result of the step.
     pub edit: Edit,
@@ -70,7 +70,7 @@ pub struct Decided<'a> {
 }
 
 impl Step {
-    /// Whether it removes a variant.
+    /// Whether the step removes a gray version.
     pub fn removes_variant(&self) -> bool {
         matches!(&self.change, StepChange::Remove(removal) if removal.variant.is_some())
     }
@@ -91,7 +91,7 @@ impl Step {
         }
     }
 
-    /// The config that it changes.
+    /// The config that the step changes.
     pub fn key(&self) -> &ConfigKey {
         match &self.change {
             StepChange::Publish(publish) => &publish.key,
@@ -114,7 +114,7 @@ impl Step {
         }
     }
 
-    /// Name of the variant that it changes; `None` for the formal version.
+    /// Name of the gray version that the step changes; `None` for the stable version.
     pub fn variant(&self) -> Option<&str> {
         match &self.change {
             StepChange::Publish(publish) => match &publish.variant {
@@ -125,7 +125,7 @@ impl Step {
         }
     }
 
-    /// MD5 of the version that it changes.
+    /// MD5 of the version that the step changes.
     fn found(&self, Stored { formal, grays }: &Stored) -> Option<Md5> {
         match self.variant() {
             None => formal.as_ref().map(|entry| entry.md5),
@@ -160,11 +160,11 @@ impl Step {
     }
 }
 
-/// Computes the results of all steps in their order. Each one sees the results of those before it. `stored` returns the
-/// present versions of a config, and `numbers` the ids for the step at a position.
+/// Computes the results of all steps in order. Each step sees the results of the previous ones. `stored` returns the
+/// current versions of a config, and `numbers` the IDs for the step at a position.
 ///
 /// # Errors
-/// A step is refused: its position and the reason. Then nothing may be changed.
+/// The position of the rejected step, and the reason. No change may be applied in that case.
 pub fn decide(
     steps: &[Step],
     stored: impl Fn(&ConfigKey) -> Stored,

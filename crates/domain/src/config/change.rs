@@ -1,7 +1,7 @@
 //! Rules for publishing and removing configs.
 //!
-//! The results depend only on the arguments: there is no clock, no random number and no lookup. So every node gets the
-//! same result from the same log.
+//! The functions are pure: they use no clock, random numbers or lookups. So every node gets the same result from the
+//! same log.
 
 use std::sync::Arc;
 
@@ -14,15 +14,15 @@ use super::{
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 
-/// A version of a config: the formal one or a variant.
+/// Selects a version of a config: the stable version or a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Variant {
-    /// The version for all clients that no variant matches.
+    /// The stable version, for all clients that match no gray version.
     #[default]
     Formal,
-    /// A variant, which only some clients see.
+    /// A gray version, which only some clients see.
     Gray {
-        /// Name of the variant.
+        /// Name of the gray version.
         name: Box<str>,
         /// Selects the clients that see it.
         rule: GrayRule,
@@ -30,7 +30,7 @@ pub enum Variant {
 }
 
 impl Variant {
-    /// The beta variant, for clients with one of these addresses (separated by commas).
+    /// The beta version, for clients with one of these comma-separated addresses.
     pub fn beta(ips: &str) -> Variant {
         Variant::Gray {
             name: super::gray::BETA.into(),
@@ -38,7 +38,7 @@ impl Variant {
         }
     }
 
-    /// The variant for clients with this tag.
+    /// The gray version for clients with this tag.
     pub fn tag(tag: &str) -> Variant {
         let name = format!("{}{tag}", super::gray::TAG_PREFIX).into();
         Variant::Gray {
@@ -47,7 +47,7 @@ impl Variant {
         }
     }
 
-    /// Name of the variant; empty for the formal version, as in history rows.
+    /// Name of the gray version; empty for the stable version, as in history rows.
     pub fn gray_name(&self) -> &str {
         match self {
             Variant::Formal => "",
@@ -59,13 +59,13 @@ impl Variant {
 /// Author, time, address and reason of a change. Set by the proposer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authorship {
-    /// Milliseconds since the epoch.
+    /// Unix time in milliseconds.
     pub now_ms: i64,
     /// User, empty when unknown.
     pub user: String,
     /// Client's address, empty when unknown.
     pub ip: String,
-    /// Message of the author; empty for none.
+    /// The author's message; empty if there is none.
     pub message: String,
     /// Number of history rows to keep for the config after this change; 0 keeps none.
     pub history_max: u32,
@@ -74,16 +74,16 @@ pub struct Authorship {
 /// Condition for a publish.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expectation {
-    /// None: any existing version is replaced.
+    /// No condition: any existing version is replaced.
     #[default]
     None,
-    /// An existing version must have this MD5. If there is no version, it is created all the same, because the Java
-    /// server only checks the MD5 in its UPDATE statement.
+    /// An existing version must have this MD5. If there is no version, it is still created, because the Java server
+    /// only checks the MD5 in its UPDATE statement.
     Md5(Md5),
 }
 
-/// A publish. Attributes that are not given become empty, except for `app_name` and `tags`, which keep their values
-/// (nacos-protocol.md, "Configs over HTTP").
+/// A request to publish a config. Omitted attributes become empty, except for `app_name` and `tags`, which keep their
+/// values (nacos-protocol.md, "Configs over HTTP").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
     /// The config.
@@ -98,7 +98,7 @@ pub struct Publish {
     pub app_name: Option<String>,
     /// Tags; `None` keeps the current ones.
     pub tags: Option<Vec<Box<str>>>,
-    /// `desc`; `None` if it was not given, like the following texts. Empty texts need feature level 3.
+    /// `desc`; `None` if omitted, as for the following fields. Empty strings require feature level 3.
     pub description: Option<String>,
     /// `use`
     pub purpose: Option<String>,
@@ -112,23 +112,23 @@ pub struct Publish {
     pub expectation: Expectation,
     /// The version to publish.
     pub variant: Variant,
-    /// What another registry knows of the config's past, oldest first. It becomes the beginning of the history of a config
-    /// that has none. Needs feature level 3.
+    /// History imported from another registry, oldest first. It becomes the start of the config's history if that is
+    /// empty. Requires feature level 3.
     pub earlier: Vec<EarlierChange>,
     /// Author, time, address and reason.
     pub authorship: Authorship,
 }
 
-/// A change that another registry has made to a config.
+/// A config change recorded by another registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EarlierChange {
     /// Kind of the change.
     pub operation: Operation,
     /// The content, see [`Operation`].
     pub content: Bytes,
-    /// What the version had beside the content. `purpose`, `effect` and `schema` are not kept.
+    /// Attributes of the version. `purpose`, `effect` and `schema` are not stored.
     pub attributes: Attributes,
-    /// Time of the change, ms since the epoch.
+    /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.
     pub user: Box<str>,
@@ -137,7 +137,7 @@ pub struct EarlierChange {
 }
 
 impl EarlierChange {
-    /// The history row of the change, as if it had been made here.
+    /// Converts the change into a local history row.
     pub fn row(&self, key: &ConfigKey, numbers: Numbers) -> History {
         History {
             id: numbers.history,
@@ -159,7 +159,7 @@ impl EarlierChange {
 }
 
 impl Publish {
-    /// A publish of the formal version with a content and no attributes. Computes the MD5.
+    /// Creates a request to publish the stable version without attributes. Computes the MD5.
     pub fn new(key: ConfigKey, content: impl Into<Bytes>, authorship: Authorship) -> Publish {
         let content = content.into();
         let md5 = Md5::of(&content);
@@ -182,7 +182,8 @@ impl Publish {
         }
     }
 
-    /// Whether a text was given as an empty one. Feature levels below 3 do not tell it from a missing one.
+    /// Whether any attribute was given as an empty string. Feature levels below 3 do not distinguish empty from
+    /// missing.
     pub fn has_empty_text(&self) -> bool {
         let texts = [&self.description, &self.purpose, &self.effect, &self.schema];
         texts.into_iter().flatten().any(String::is_empty)
@@ -228,29 +229,29 @@ impl Publish {
 pub struct Removal {
     /// The config.
     pub key: ConfigKey,
-    /// Name of the gray variant; `None` for the formal version.
+    /// Name of the gray version; `None` for the stable version.
     pub variant: Option<String>,
     /// Author, time, address and reason.
     pub authorship: Authorship,
 }
 
-/// Ids available to a change. They are derived from its log index and its position within the entry.
+/// IDs available to a change. They are derived from its log index and its position within the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Numbers {
-    /// Id for a newly created config or variant.
+    /// ID for a newly created config or gray version.
     pub config: ConfigId,
-    /// Id for the history row.
+    /// ID for the history row.
     pub history: HistoryId,
 }
 
 /// The versions of a config before a change.
 #[derive(Clone, Copy, Debug)]
 pub struct Before<'a> {
-    /// The formal version.
+    /// The stable version.
     pub formal: Option<&'a Entry>,
-    /// The variants.
+    /// The gray versions.
     pub grays: &'a GrayVersions,
-    /// Whether the rows of variants and of the history have all attributes. They do from feature level 3 on.
+    /// Whether gray version rows and history rows store all attributes. True from feature level 3.
     pub keeps_all: bool,
 }
 
@@ -261,30 +262,30 @@ pub struct Edit {
     pub after: After,
     /// The history row of the change.
     pub history: History,
-    /// Whether clients can notice the change because a content or a rule differs.
+    /// Whether the change is visible to clients, because the content or a rule differs.
     pub noticeable: bool,
 }
 
 /// The versions to be stored after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum After {
-    /// The new formal version.
+    /// The new stable version.
     Formal(Box<Detail>),
-    /// The formal version is removed.
+    /// The stable version is removed.
     NoFormal,
-    /// The new variant, and all variants including it.
+    /// The new gray version, and all gray versions including it.
     Gray(Arc<Gray>, GrayVersions),
-    /// The name of the removed variant, and the remaining ones.
+    /// The name of the removed gray version, and the remaining ones.
     NoGray(Box<str>, GrayVersions),
 }
 
-/// Reason why a publish changes nothing.
+/// Reason why a publish is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PublishRefusal {
     /// The MD5 of the existing version differs from the expected one.
     #[error("the stored MD5 does not match the expected MD5")]
     CasMismatch,
-    /// The variant cannot be published.
+    /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
 }
@@ -292,7 +293,7 @@ pub enum PublishRefusal {
 /// Computes the result of a publish.
 ///
 /// # Errors
-/// The publish is refused and nothing changes.
+/// The publish is rejected and nothing changes.
 pub fn publish(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Result<Edit, PublishRefusal> {
     let mut edit = match &publish.variant {
         Variant::Formal => publish_formal(before, publish, numbers),
@@ -464,8 +465,8 @@ fn history_of_gray(gray: &Gray, operation: Operation, authorship: &Authorship, n
     }
 }
 
-/// Copies the content into an allocation of its own. The received bytes are often a slice of a large log entry or
-/// network frame, which would otherwise stay in memory as long as the config.
+/// Copies the content into its own allocation. The received bytes are often a slice of a large log entry or network
+/// frame, which would otherwise stay in memory as long as the config.
 fn own(content: &Bytes) -> Bytes {
     Bytes::copy_from_slice(content)
 }

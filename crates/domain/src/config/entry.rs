@@ -1,4 +1,4 @@
-//! The formal version of a config.
+//! The stable version of a config, which Nacos calls the formal version.
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
-/// Id of a config, used in lists and for deleting by id. It is derived from the log index of the first publish. A
-/// config that is removed and published again gets a new id.
+/// ID of a config, used in lists and for deletion by ID. It is derived from the log index of the first publish. A
+/// config that is removed and published again gets a new ID.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigId(pub u64);
 
@@ -15,26 +15,26 @@ pub struct ConfigId(pub u64);
 /// into 200 MiB.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Namespace, group and data id.
+    /// Namespace, group and Data ID.
     pub key: ConfigKey,
-    /// Id of the config.
+    /// ID of the config.
     pub id: ConfigId,
-    /// UTF-8 text. It must have an allocation of its own, since a slice would keep a whole log entry or network frame
-    /// in memory.
+    /// UTF-8 text. It must have its own allocation, since a slice would keep an entire log entry or network frame in
+    /// memory.
     pub content: Bytes,
     /// MD5 of the content.
     pub md5: Md5,
-    /// `md5` in the text form used in answers.
+    /// `md5` in the hexadecimal form used in responses.
     pub md5_hex: Md5Hex,
-    /// What it has beside its text.
+    /// Attributes of the config.
     pub attributes: Arc<Attributes>,
-    /// Time of the publish that created it, on the proposer's clock, ms since the epoch.
+    /// Creation time on the proposer's clock, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// Time of the newest publish, ms since the epoch.
+    /// Time of the latest publish, as Unix time in milliseconds.
     pub modified_ms: i64,
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
-    /// Used by the next write only.
+    /// Position of the history rows. Used only by the next write.
     pub history: HistoryMark,
 }
 
@@ -51,13 +51,13 @@ impl PartialEq for HistoryMark {
 
 impl Eq for HistoryMark {}
 
-/// The formal version of a config with the author of its newest publish, who is read from the tables.
+/// The stable version of a config with the author of its latest publish, which is read from the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Detail {
     /// The part that is kept in memory.
     pub entry: Entry,
-    /// Author of the newest publish (`createUser` of Nacos, which also replaces it with every publish).
+    /// Author of the latest publish (`createUser` in Nacos, which also overwrites it on every publish).
     pub user: String,
-    /// Client address of the newest publish (`createIp`).
+    /// Client address of the latest publish (`createIp`).
     pub ip: String,
 }

@@ -1,4 +1,4 @@
-//! Gray variants: versions of a config that only some clients see (nacos-protocol.md, "Variants").
+//! Gray versions: versions of a config that only some clients see (nacos-protocol.md, "Variants").
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,59 +13,58 @@ use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 // The results of commands depend on the following limits, so they are part of the log format and can only change with a
 // new feature level (`state/tests/limits.rs`).
 
-/// Maximum number of variants of a config.
+/// Maximum number of gray versions of a config.
 pub const VARIANTS_MAX: usize = 10;
-/// Name of the beta variant.
+/// Name of the beta version.
 pub const BETA: &str = "beta";
-/// Prefix of the names of tag variants.
+/// Name prefix of tag-based gray versions.
 pub const TAG_PREFIX: &str = "tag_";
 /// Version of the rules, except those of [`RuleKind::LabelTerms`].
 pub const RULE_VERSION: &str = "1.0.0";
-/// Maximum length of a variant's name in bytes. Names of beta and tag variants are always shorter.
+/// Maximum length of a gray version's name, in bytes. Names of beta and tag versions are always shorter.
 pub const NAME_MAX: usize = 128;
 /// Maximum length of a rule's expression in bytes.
 pub const EXPRESSION_MAX: usize = 32 << 10;
 
 const BETA_PRIORITY: i32 = i32::MAX;
 const TAG_PRIORITY: i32 = i32::MAX - 1;
-/// Default priority of a variant.
+/// Default priority of a gray version.
 pub const LABEL_PRIORITY: i32 = i32::MAX - 2;
-/// Prefix of labels that an application defines itself.
+/// Prefix of application-defined labels.
 const OWN_LABEL: &str = "app_";
 
-/// A variant of a config.
+/// A gray version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gray {
-    /// The config it is a variant of.
+    /// The config that this version belongs to.
     pub key: ConfigKey,
     /// Unique within the config.
     pub name: Box<str>,
     /// Selects the clients that see it.
     pub rule: GrayRule,
-    /// Id of the variant.
+    /// ID of the gray version.
     pub id: ConfigId,
-    /// UTF-8 text in an allocation of its own, see [`super::Entry::content`].
+    /// UTF-8 text in its own allocation, see [`super::Entry::content`].
     pub content: Bytes,
     /// MD5 of the content.
     pub md5: Md5,
-    /// `md5` in the text form used in answers.
+    /// `md5` in the hexadecimal form used in responses.
     pub md5_hex: Md5Hex,
-    /// What it has beside its text: type, application and encrypted data key. The other attributes are those of the
-    /// formal version.
+    /// Type, application and encrypted data key. The other attributes come from the stable version.
     pub attributes: Arc<Attributes>,
-    /// Time of the first publish, ms since the epoch.
+    /// Time of the first publish, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// Time of the newest publish, ms since the epoch.
+    /// Time of the latest publish, as Unix time in milliseconds.
     pub modified_ms: i64,
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
-    /// Author of the newest publish.
+    /// Author of the latest publish.
     pub user: Box<str>,
-    /// Client address of the newest publish.
+    /// Client address of the latest publish.
     pub ip: Box<str>,
 }
 
-/// Selects the clients that see a variant.
+/// Selects the clients that see a gray version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrayRule {
     /// Determines the meaning of the expression.
@@ -75,8 +74,7 @@ pub struct GrayRule {
     /// For `beta`: addresses, separated by commas. For `tag`: the tag. For `label`: pairs `name=value`, separated by
     /// commas, all of which must match. For `tagv2`: see [`label_terms`].
     pub expression: Box<str>,
-    /// If several variants match, the one with the highest priority is used. Those of equal priority are tried in the
-    /// order of their names.
+    /// If several gray versions match, the one with the highest priority is used. Ties are broken by name.
     pub priority: i32,
 }
 
@@ -87,16 +85,16 @@ pub enum RuleKind {
     Beta,
     /// Matches clients with the tag.
     Tag,
-    /// Matches clients whose connection has the labels. Needs feature level 2.
+    /// Matches clients whose connection has the labels. Requires feature level 2.
     Label,
-    /// As `Label`, in the format of Nacos 3.2. Needs feature level 3.
+    /// Like `Label`, in the format of Nacos 3.2. Requires feature level 3.
     LabelTerms,
     /// A kind unknown to this version. It matches no client.
     Other(Box<str>),
 }
 
 impl RuleKind {
-    /// The kind of this name.
+    /// Parses the name of a rule kind.
     pub fn from_name(name: &str) -> RuleKind {
         match name {
             "beta" => RuleKind::Beta,
@@ -119,7 +117,7 @@ impl RuleKind {
     }
 }
 
-/// Reason why a variant cannot be published.
+/// Reason why a gray version cannot be published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum GrayError {
     /// Nacos code 20010.
@@ -162,7 +160,7 @@ impl GrayRule {
     /// Checks a rule before it is published.
     ///
     /// # Errors
-    /// The reason why it is not valid. A stored rule can fail the check too, if it was written by a newer version.
+    /// The reason why the rule is invalid. A stored rule can fail the check too, if it was written by a newer version.
     pub fn check(&self) -> Result<(), GrayError> {
         if let RuleKind::Other(_) = self.kind {
             return Err(GrayError::RuleKind);
@@ -194,14 +192,14 @@ impl GrayRule {
         }
     }
 
-    /// The first address of a `beta` rule that no client can have: it is neither an IP address nor a host name.
+    /// The first invalid address of a `beta` rule: one that is neither an IP address nor a host name.
     pub fn impossible_address(&self) -> Option<&str> {
         let parts = self.expression.split(',').map(str::trim);
         let mut given = parts.filter(|part| !part.is_empty());
         given.find(|part| self.kind == RuleKind::Beta && !is_address(part))
     }
 
-    /// Returns whether this client sees the variant.
+    /// Returns whether the rule matches this client.
     pub fn matches(&self, client: &Client<'_>) -> bool {
         let is_known = &*self.version == RULE_VERSION;
         match self.kind {
@@ -223,7 +221,7 @@ impl GrayRule {
     }
 }
 
-/// SDKs can be told to send the name of their host instead of its IP address.
+/// Also accepts host names, because SDKs can be configured to send one instead of an IP address.
 fn is_address(text: &str) -> bool {
     let (address, _zone) = address::bare(text)
         .split_once('%')
@@ -261,12 +259,12 @@ impl Client<'_> {
     }
 }
 
-/// The variants of a config in the order in which their rules are tried.
+/// The gray versions of a config, in the order in which their rules are evaluated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GrayVersions(Arc<[Arc<Gray>]>);
 
 impl GrayVersions {
-    /// Sorts the variants.
+    /// Sorts the gray versions into evaluation order.
     pub fn new(mut variants: Vec<Arc<Gray>>) -> GrayVersions {
         variants.sort_by(|a, b| {
             b.rule
@@ -277,27 +275,27 @@ impl GrayVersions {
         GrayVersions(variants.into())
     }
 
-    /// The variants in this order.
+    /// The gray versions in evaluation order.
     pub fn as_slice(&self) -> &[Arc<Gray>] {
         &self.0
     }
 
-    /// True when there is none.
+    /// Returns whether there are no gray versions.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The variant with this name.
+    /// The gray version with this name.
     pub fn by_name(&self, name: &str) -> Option<&Arc<Gray>> {
         self.0.iter().find(|gray| &*gray.name == name)
     }
 
-    /// The variant that this client sees, if any.
+    /// The gray version that this client sees, if any.
     pub fn select(&self, client: &Client<'_>) -> Option<&Arc<Gray>> {
         self.0.iter().find(|gray| gray.rule.matches(client))
     }
 
-    /// A copy without the variant of this name, or with `gray` in its place.
+    /// Returns a copy in which the named gray version is replaced by `gray`, or removed if that is `None`.
     pub(super) fn with(&self, name: &str, gray: Option<Arc<Gray>>) -> GrayVersions {
         let others = self.0.iter().filter(|other| &*other.name != name).cloned();
         GrayVersions::new(others.chain(gray).collect())

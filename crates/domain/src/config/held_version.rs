@@ -2,19 +2,19 @@
 
 use crate::model::Md5;
 
-/// The version of a config that a client says it has.
+/// The version of a config that a client reports to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeldVersion {
-    /// None: the client has no content for the config.
+    /// The client has no content for the config.
     Nothing,
-    /// A content with this MD5.
+    /// Content with this MD5.
     Md5(Md5),
-    /// A text that is not an MD5, so it differs from every config.
+    /// A string that is not an MD5, so it differs from every config.
     Other,
 }
 
 impl HeldVersion {
-    /// Interprets the text sent by a client.
+    /// Parses the string sent by a client.
     pub fn parse(text: &str) -> HeldVersion {
         if text.trim().is_empty() {
             return HeldVersion::Nothing;
@@ -22,7 +22,7 @@ impl HeldVersion {
         Md5::from_hex(text.trim()).map_or(HeldVersion::Other, HeldVersion::Md5)
     }
 
-    /// The MD5; empty both for a client without a content and for a text that is not an MD5.
+    /// The MD5 as a string; empty if the client has no content or sent an invalid MD5.
     pub fn md5_text(self) -> String {
         match self {
             HeldVersion::Md5(md5) => md5.to_string(),

@@ -7,23 +7,23 @@ use bytes::Bytes;
 use super::{ConfigId, Variant};
 use crate::model::{Attributes, ConfigKey, Md5};
 
-/// Number of a history row (`nid` of Nacos), unique in the cluster. It is derived from the log index, so later rows
-/// have higher numbers.
+/// ID of a history row (`nid` in Nacos), unique in the cluster. It is derived from the log index, so later rows have
+/// higher IDs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HistoryId(pub u64);
 
-/// Bits of an id that tell the changes of one log entry apart. The log index is above them.
+/// Number of low ID bits that distinguish the changes within one log entry. The high bits are the log index.
 pub(crate) const POSITION_BITS: u32 = 12;
 
 impl HistoryId {
-    /// Log index of the entry that has made the change.
+    /// Log index of the entry that made the change.
     pub fn index(self) -> u64 {
         self.0 >> POSITION_BITS
     }
 }
 
-/// Whether the message of a change has this reason. The server adds an emergency before the reason, and after it who has
-/// proposed and approved the change, and a syntax warning.
+/// Whether the message of a change contains this reason. The server may prepend an emergency note, and append the
+/// proposer, the approvers and a syntax warning.
 pub fn has_reason(message: &str, reason: &str) -> bool {
     let is_at_start = |text: &str| {
         let added = ["; no valid ", " (proposed by ", " (approved by "];
@@ -39,11 +39,11 @@ pub fn has_reason(message: &str, reason: &str) -> bool {
 /// Kind of a change. It determines which content the history row contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Operation {
-    /// A config or variant was created. The row contains the new content.
+    /// A config or gray version was created. The row contains the new content.
     Insert,
-    /// It was replaced. The row contains the previous content, so that rolling back to the row restores it.
+    /// The version was replaced. The row contains the previous content, so that rolling back to the row restores it.
     Update,
-    /// It was removed. The row contains the removed content.
+    /// The version was removed. The row contains the removed content.
     Delete,
 }
 
@@ -61,34 +61,34 @@ impl Operation {
 /// A row of a config's history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History {
-    /// Number of the row.
+    /// ID of the row.
     pub id: HistoryId,
     /// The config.
     pub key: ConfigKey,
-    /// Id of the config or variant at the time of the change.
+    /// ID of the config or gray version at the time of the change.
     pub config_id: ConfigId,
     /// Kind of the change.
     pub operation: Operation,
-    /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the variant.
+    /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
     pub variant: Variant,
     /// The content, see [`Operation`].
     pub content: Bytes,
     /// MD5 of `content`.
     pub md5: Md5,
-    /// What the version had beside `content`.
+    /// Attributes of the version.
     pub attributes: Arc<Attributes>,
-    /// Whether `attributes` has all of them. Rows of feature levels below 3 have only type, application and encrypted
+    /// Whether `attributes` is complete. Rows from feature levels below 3 have only type, application and encrypted
     /// data key.
     pub is_whole: bool,
-    /// Time of the change, ms since the epoch.
+    /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.
     pub user: Box<str>,
     /// Client address; empty when unknown.
     pub ip: Box<str>,
-    /// Message of the author; empty for none.
+    /// The author's message; empty if there is none.
     pub message: Box<str>,
-    /// Id of the release that has made the change; 0 below feature level 4, and for changes of another registry.
+    /// ID of the release that made the change; 0 below feature level 4, and for imported changes.
     pub release: u64,
 }
 

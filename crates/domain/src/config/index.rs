@@ -1,8 +1,8 @@
-//! The configs of a namespace in the order of their ids, which is also the order of lists.
+//! The configs of a namespace ordered by ID, which is also the order of lists.
 //!
-//! The index is a sorted list, split into pieces of up to 512 names. The total is known, a page is found without
-//! visiting the names before it, and most names can be excluded by their hashes. Ids rise with the log index, so a new
-//! config is appended at the end and the pieces before are full.
+//! The index is a sorted list, split into chunks of up to 512 names. The total is known, a page is found without
+//! visiting the names before it, and most names can be excluded by their hashes. IDs increase with the log index, so a
+//! new config is appended at the end and the earlier chunks are full.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;
@@ -13,14 +13,14 @@ use super::{ConfigId, Pattern, Query};
 use crate::access::{Resource, Visible};
 use crate::model::ConfigKey;
 
-/// Maximum number of names in a piece. A removal moves half of them on average (10 KiB). To find a page, the pieces
-/// before it are counted as a whole.
+/// Maximum number of names in a chunk. A removal moves half of them on average (10 KiB). Finding a page skips the
+/// earlier chunks by their lengths.
 const PIECE_MAX: usize = 512;
 
-/// The names of a namespace.
+/// The config names of a namespace.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    /// In order. No piece is empty.
+    /// The chunks, in order. No chunk is empty.
     pieces: Vec<Vec<Name>>,
     len: usize,
     /// Number of configs in each group.
@@ -35,7 +35,7 @@ pub(super) struct Name {
     hashes: Hashes,
 }
 
-/// Hashes of group and data id. A search for one name among a million only reads these.
+/// Hashes of the group and the Data ID. A search for one name among a million reads only these.
 #[derive(Clone, Copy, Debug)]
 struct Hashes {
     group: u32,
@@ -65,7 +65,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Returns whether group and data id match the conditions, and the config is visible.
+    /// Returns whether group and Data ID match the conditions, and the config is visible.
     pub(super) fn meet(&self, name: &Name) -> bool {
         self.data_id.is_none_or(|wanted| wanted == name.hashes.data_id)
             && self.group.is_none_or(|wanted| wanted == name.hashes.group)
@@ -93,7 +93,7 @@ impl Index {
         (found.id == id).then_some(&found.key)
     }
 
-    /// Adds a config. Its id must not be in the index.
+    /// Adds a config. Its ID must not be in the index.
     pub(super) fn insert(&mut self, id: ConfigId, key: ConfigKey, hasher: &SecretHash) {
         match self.groups.get_mut(key.group()) {
             Some(count) => *count += 1,
@@ -115,7 +115,7 @@ impl Index {
         self.len += 1;
     }
 
-    /// Removes the config with this id, if there is one.
+    /// Removes the config with this ID, if there is one.
     pub(super) fn remove(&mut self, id: ConfigId) {
         let (number, place) = self.place(id);
         let Some(piece) = self.pieces.get_mut(number) else {
@@ -135,7 +135,7 @@ impl Index {
         self.tidy(number);
     }
 
-    /// The config at this position, from 0.
+    /// The config at this zero-based position.
     pub(super) fn at(&self, position: usize) -> Option<&Name> {
         let mut rest = position;
         for piece in &self.pieces {
@@ -147,17 +147,17 @@ impl Index {
         None
     }
 
-    /// The configs from this id on that are in the same piece. Empty after the last one.
+    /// The configs from this ID to the end of their chunk. Empty after the last config.
     pub(super) fn from(&self, id: ConfigId) -> &[Name] {
         let (number, place) = self.place(id);
         match self.pieces.get(number) {
             Some(piece) if place < piece.len() => &piece[place..],
-            // The id is after the last one of its piece, so the result begins with the next piece.
+            // The ID is past the end of its chunk, so the result starts at the next chunk.
             _ => self.pieces.get(number + 1).map_or(&[], |next| next),
         }
     }
 
-    /// The piece to which an id belongs, and the position in it of the first id that is not lower.
+    /// The chunk to which an ID belongs, and the position in it of the first ID that is not lower.
     fn place(&self, id: ConfigId) -> (usize, usize) {
         let behind = self.pieces.partition_point(|piece| piece[0].id <= id);
         let number = behind.saturating_sub(1);
@@ -166,14 +166,14 @@ impl Index {
         (number, place)
     }
 
-    /// Makes room for a name if the piece is full or missing, and returns the position to insert it.
+    /// Adds or splits a chunk if the target is missing or full, and returns the insert position.
     fn make_room(&mut self, number: usize, place: usize) -> (usize, usize) {
         if self.pieces.is_empty() {
             self.pieces.push(Vec::new());
             return (0, 0);
         }
         if place == PIECE_MAX {
-            // Appending at the end is the most frequent case. The full piece is not split, so that it stays full.
+            // Appending at the end is the most frequent case. The full chunk is not split, so that it stays full.
             self.pieces.insert(number + 1, Vec::new());
             return (number + 1, 0);
         }
@@ -187,7 +187,7 @@ impl Index {
         }
     }
 
-    /// Called after a removal: merges the piece with the next one if both are small, and releases memory.
+    /// Called after a removal: merges the chunk with the next one if both are small, and releases memory.
     fn tidy(&mut self, number: usize) {
         let next_len = self.pieces.get(number + 1).map_or(PIECE_MAX, Vec::len);
         let piece = &mut self.pieces[number];

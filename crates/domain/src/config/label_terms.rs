@@ -1,7 +1,7 @@
 //! Conditions on the labels of a client, in the format of Nacos 3.2 (`tagv2`): `region=hz&&env=prod,pre||tenant=vip`.
 //!
 //! A term `name=value,value` is true if the label has one of the values. `&&` binds tighter than `||`. There are no
-//! brackets. Version `1.0.0` of the format has a single term.
+//! parentheses. Version `1.0.0` of the format has a single term.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ pub const ONE_TERM: &str = "1.0.0";
 /// Version of the format with `&&` and `||`.
 pub const MANY_TERMS: &str = "1.1.0";
 
-/// The version that an expression needs.
+/// The format version that an expression requires.
 pub fn version_of(expression: &str) -> &'static str {
     match expression.contains("&&") || expression.contains("||") {
         true => MANY_TERMS,
@@ -23,7 +23,7 @@ pub fn version_of(expression: &str) -> &'static str {
 /// Checks an expression before it is stored.
 ///
 /// # Errors
-/// The version is unknown, or the expression does not have its format.
+/// The version is unknown, or the expression is malformed.
 pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
     let is_right = match version {
         ONE_TERM => term(expression).is_some(),
@@ -37,7 +37,7 @@ pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
     }
 }
 
-/// Terms that must all be true. A label may only occur once, since two terms would contradict each other.
+/// Validates a conjunction of terms. A label may only occur once, since two terms would contradict each other.
 fn is_group(group: &str) -> bool {
     let mut seen = BTreeSet::new();
     group
@@ -134,8 +134,8 @@ mod tests {
         }
     }
 
-    /// Any mixture of the parts is accepted or refused without a panic, and an accepted expression is true for the labels
-    /// of its first alternative.
+    /// Property: any combination of the parts is accepted or rejected without a panic, and an accepted expression is
+    /// true for the labels of its first alternative.
     #[test]
     fn accepted_expressions_can_be_true() {
         let pieces = [

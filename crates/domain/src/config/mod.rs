@@ -1,16 +1,16 @@
-//! Configs: a domain of pure values.
+//! The config domain model, without I/O.
 //!
-//! - [`Entry`] contains what readers of a config need, prepared once per write. [`Gray`] is a variant that only some
-//!   clients see. [`History`] is an earlier version.
-//! - [`Attributes`](crate::model::Attributes) is what a version has beside its text.
-//! - [`change`] contains the rules for publishing and removing. The results depend only on the arguments, so all nodes
-//!   that apply the same log get the same configs. [`batch`] does so for several changes together.
+//! - [`Entry`] contains the data that readers of a config need, prepared once per write. [`Gray`] is a gray version,
+//!   which only some clients see. [`History`] is an earlier version.
+//! - [`Attributes`](crate::model::Attributes) is the metadata of a version.
+//! - [`change`] contains the rules for publishing and removing. They are pure functions, so all nodes that apply the
+//!   same log get the same configs. [`batch`] applies several changes atomically.
 //! - [`Store`] holds the applied configs in memory, shared by all readers.
 //! - [`Query`] selects configs from the store.
-//! - [`HeldVersion`] is the version of a config that a client says it has.
+//! - [`HeldVersion`] is the version of a config that a client reports to have.
 //!
-//! This module does not know the log, the tables, HTTP or gRPC. `crate::state` calls [`change`] to apply a command,
-//! writes the result into the tables and then makes it visible to readers in the store.
+//! This module is independent of the log, the tables, HTTP and gRPC. `crate::state` calls [`change`] to apply a
+//! command, writes the result to the tables and then makes it visible to readers in the store.
 
 pub mod batch;
 pub mod change;

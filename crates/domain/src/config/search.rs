@@ -9,14 +9,14 @@ pub enum Pattern {
     /// No condition.
     #[default]
     Any,
-    /// The text must be equal.
+    /// Exact match.
     Exact(Box<str>),
-    /// `*` stands for any number of characters; all other characters match themselves.
+    /// `*` matches any number of characters; all other characters match themselves.
     Glob(Box<str>),
 }
 
 impl Pattern {
-    /// For `search=accurate`: the text must be equal; a blank one matches everything.
+    /// For `search=accurate`: exact match. A blank pattern matches everything.
     pub fn accurate(text: &str) -> Pattern {
         if text.trim().is_empty() {
             Pattern::Any
@@ -25,7 +25,8 @@ impl Pattern {
         }
     }
 
-    /// For `search=blur`: `*` is a wildcard, and a text without one must be equal; a blank one matches everything.
+    /// For `search=blur`: `*` is a wildcard, and a pattern without one must match exactly. A blank pattern matches
+    /// everything.
     pub fn blur(text: &str) -> Pattern {
         let wild = text.contains('*');
         match text.trim() {
@@ -36,7 +37,7 @@ impl Pattern {
         }
     }
 
-    /// The text must occur somewhere; `*` is a wildcard, and a blank text matches everything.
+    /// Substring match, with `*` as a wildcard. A blank pattern matches everything.
     pub fn contains(text: &str) -> Pattern {
         if text.trim().is_empty() {
             Pattern::Any
@@ -65,7 +66,7 @@ impl Pattern {
 pub struct Query {
     /// The namespace to search.
     pub namespace: NamespaceId,
-    /// Condition on the data id.
+    /// Condition on the Data ID.
     pub data_id: Pattern,
     /// Condition on the group.
     pub group: Pattern,
@@ -73,7 +74,7 @@ pub struct Query {
     pub app_name: Pattern,
     /// At least one of the config's tags must match one of these patterns; empty for no condition.
     pub tags: Vec<Pattern>,
-    /// The type must have one of these names, in any case; empty for no condition. No config has an unknown one.
+    /// The type must have one of these names, ignoring case; empty for no condition. An unknown name matches no config.
     pub kinds: Vec<String>,
     /// Condition on the content.
     pub content: Pattern,
@@ -88,7 +89,7 @@ impl Query {
         }
     }
 
-    /// Returns whether data id and group match.
+    /// Returns whether Data ID and group match.
     pub fn matches_name(&self, key: &ConfigKey) -> bool {
         self.data_id.matches(key.data_id()) && self.group.matches(key.group())
     }
@@ -130,8 +131,8 @@ impl Query {
 /// Group of configs that describe the tools of MCP servers, with their credentials.
 const TOOLS: &str = "mcp-tools";
 
-/// Returns whether searches look into the content of a config. Otherwise anybody could find out a credential letter by
-/// letter, and searches for a word would show lines with credentials.
+/// Returns whether searches may inspect the content of a config. Otherwise a user could discover a credential character
+/// by character, and searches for a word would show lines with credentials.
 pub fn has_searchable_content(key: &ConfigKey) -> bool {
     key.group() != TOOLS
 }

@@ -19,14 +19,15 @@ use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 /// ever cause contention, and a growing shard blocks only a small part of the keys.
 const SHARDS: usize = 64;
 
-/// Maximum number of groups that are tried one by one to find a data id. In a namespace with more groups, all names are
-/// searched.
+/// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
+/// are scanned.
 const GROUPS_TRIED_MAX: usize = 1_024;
 
-/// Memory of a config or variant without its content, with its share of the tables' indexes (docs/benchmarks.md).
+/// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
+/// (docs/benchmarks.md).
 const CONFIG_BYTES: usize = 700;
 
-/// All applied configs and variants.
+/// All applied configs and gray versions.
 ///
 /// Reads are frequent (each client request for a config ends here) and wait at most for one insertion into a small map.
 /// There is a single writer. It publishes a change here only after it was written to the tables, so the tables are
@@ -37,7 +38,7 @@ pub struct Store {
     shards: Vec<RwLock<HashSet<ByKey, SecretHash>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
-    /// Variants of the configs that have any. The formal version may be missing.
+    /// Gray versions of the configs that have any. The stable version may be missing.
     grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
     /// Number of keys in `grays`. While it is 0, which is usual, reads skip the lookup there.
     grays_len: AtomicUsize,
@@ -46,7 +47,7 @@ pub struct Store {
 }
 
 /// Allows a set of entries to be searched by name. A map from names to entries would store each name twice, which
-/// together with the spare room of the hash table costs 3 MiB for 100,000 configs.
+/// together with the spare capacity of the hash table costs 3 MiB for 100,000 configs.
 #[derive(Debug)]
 struct ByKey(Arc<Entry>);
 
@@ -73,9 +74,9 @@ impl Eq for ByKey {}
 /// The version of a config that a client sees.
 #[derive(Clone, Debug)]
 pub enum Selected {
-    /// The formal version.
+    /// The stable version.
     Formal(Arc<Entry>),
-    /// A variant.
+    /// A gray version.
     Gray(Arc<Gray>),
 }
 
@@ -93,12 +94,12 @@ impl Default for Store {
 }
 
 impl Store {
-    /// The formal version.
+    /// The stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
         read(self.shard(key)).get(key).map(|found| found.0.clone())
     }
 
-    /// The variants of a config. Most configs have none.
+    /// The gray versions of a config. Most configs have none.
     pub fn grays(&self, key: &ConfigKey) -> GrayVersions {
         if self.grays_len.load(Ordering::Acquire) == 0 {
             return GrayVersions::default();
@@ -106,12 +107,12 @@ impl Store {
         read(&self.grays).get(key).cloned().unwrap_or_default()
     }
 
-    /// The configs with variants.
+    /// The configs with gray versions.
     pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
         read(&self.grays).keys().cloned().collect()
     }
 
-    /// The version for this client: the first variant whose rule matches, otherwise the formal version.
+    /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
     pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
         if let Some(gray) = self.grays(key).select(client) {
             return Some(Selected::Gray(gray.clone()));
@@ -119,7 +120,7 @@ impl Store {
         self.get(key).map(Selected::Formal)
     }
 
-    /// The config with this id, in any namespace.
+    /// The config with this ID, in any namespace.
     pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
         let key = read(&self.index)
             .values()
@@ -142,27 +143,27 @@ impl Store {
         read(&self.index).values().map(Index::len).sum()
     }
 
-    /// Approximate memory of all configs and variants.
+    /// Approximate memory usage of all configs and gray versions, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// True when there is no config.
+    /// Returns whether there are no configs.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Number of configs with variants.
+    /// Number of configs with gray versions.
     pub fn gray_count(&self) -> usize {
         self.grays_len.load(Ordering::Acquire)
     }
 
-    /// The configs that match the query, by id, oldest first. Concurrent changes may or may not be included.
+    /// The configs that match the query, ordered by ID, oldest first. Concurrent changes may or may not be included.
     ///
-    /// The cost depends on the query. Without conditions, or with conditions that the index can answer, it is
-    /// proportional to the page. An exact data id needs a lookup in each group. Wildcards are compared with every name
-    /// of the namespace, and other conditions with every config whose name matches. If `visible` is a restriction, it is
-    /// applied to every name that matches.
+    /// The cost depends on the query. Without conditions, or with conditions that the index covers, it is proportional
+    /// to the page size. An exact Data ID needs a lookup in each group. Wildcards are compared with every name of the
+    /// namespace, and other conditions with every config whose name matches. If `visible` is restricted, it is applied
+    /// to every name that matches.
     pub fn search(&self, query: &Query, visible: &Visible, request: PageRequest) -> Page<Arc<Entry>> {
         let wanted = request.offset()..request.offset().saturating_add(request.size);
         if let Some(found) = self.named(query, visible) {
@@ -184,8 +185,8 @@ impl Store {
         Page::new(request, total, items)
     }
 
-    /// Calls `found` for each visible config that matches the query, by id, until it returns an error. No lock is held
-    /// during the calls, and none of the others is missed when configs are deleted meanwhile.
+    /// Calls `found` for each visible config that matches the query, in ID order, until it returns an error. No lock is
+    /// held during the calls, and concurrent deletions do not cause other configs to be skipped.
     pub fn try_for_each<E>(
         &self,
         query: &Query,
@@ -210,7 +211,7 @@ impl Store {
         Ok(())
     }
 
-    /// As [`Store::try_for_each`], to the end.
+    /// Infallible version of [`Store::try_for_each`].
     pub fn for_each(&self, query: &Query, visible: &Visible, mut found: impl FnMut(Arc<Entry>)) {
         let found = |entry| {
             found(entry);
@@ -220,8 +221,8 @@ impl Store {
             .unwrap_or_else(|never| match never {});
     }
 
-    /// Calls `found` with the name of each config in a namespace, by id. `found` must be quick: it is called for up to
-    /// 512 names under a lock that blocks the creation of configs.
+    /// Calls `found` with the name of each config in a namespace, in ID order. `found` must be fast: it is called for
+    /// up to 512 names under a lock that blocks the creation of configs.
     pub fn for_each_key(&self, namespace: &NamespaceId, mut found: impl FnMut(&ConfigKey)) {
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
@@ -231,7 +232,8 @@ impl Store {
         }
     }
 
-    /// All visible configs that match a query for one data id, by id. `None` if all names must be searched instead.
+    /// All visible configs that match a query for one Data ID, in ID order. `None` if all names must be scanned
+    /// instead.
     fn named(&self, query: &Query, visible: &Visible) -> Option<Vec<Arc<Entry>>> {
         let Pattern::Exact(data_id) = &query.data_id else {
             return None;
@@ -277,7 +279,7 @@ impl Store {
         }
         let mut items = Vec::new();
         while let Some(id) = from {
-            // If the total is known, the search can end with the page.
+            // If the total is known, the scan can stop at the end of the page.
             if known.is_some_and(|total| count >= total || items.len() == wanted.len()) {
                 break;
             }
@@ -290,14 +292,14 @@ impl Store {
                     count += 1;
                 }
             });
-            // A config may have been deleted since then. The page is filled up, because clients take a short page for
-            // the last one.
+            // A config may have been deleted in the meantime. The page is refilled, because clients treat a short page
+            // as the last one.
             items.extend(keys.iter().filter_map(|key| self.get(key)));
         }
         (known.unwrap_or(count), items)
     }
 
-    /// Number of configs that match a query without a condition on the data id, if the index knows it.
+    /// Number of configs that match a query without a Data ID condition, if the index has that count.
     fn known_count(&self, query: &Query) -> Option<usize> {
         let index = read(&self.index);
         let Some(configs) = index.get(&query.namespace) else {
@@ -315,8 +317,8 @@ impl Store {
         index.get(namespace)?.at(position).map(|name| name.id)
     }
 
-    /// Calls `seen` with the names of one piece from an id on, and returns the id at which the next piece begins. The
-    /// lock is released in between, so that the applier can continue.
+    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next chunk. The
+    /// lock is released between chunks, so that the applier can continue.
     fn visit_piece(
         &self,
         namespace: &NamespaceId,
@@ -329,7 +331,7 @@ impl Store {
         Some(ConfigId(piece.last()?.id.0.checked_add(1)?))
     }
 
-    /// Makes a new formal version, or its removal, visible to readers. Only called by the single writer.
+    /// Makes a new stable version, or its removal, visible to readers. Only called by the single writer.
     pub(crate) fn publish(&self, key: &ConfigKey, entry: Option<Arc<Entry>>) {
         let new = entry.as_ref().map(|entry| entry.id);
         let bytes_of = |entry: &Entry| CONFIG_BYTES + entry.content.len();
@@ -365,7 +367,7 @@ impl Store {
         }
     }
 
-    /// Makes the variants of a config visible to readers. Only called by the single writer.
+    /// Makes the gray versions of a config visible to readers. Only called by the single writer.
     pub(crate) fn publish_grays(&self, key: &ConfigKey, versions: GrayVersions) {
         let mut grays = write(&self.grays);
         let bytes_of = |versions: &GrayVersions| -> usize {

@@ -6,9 +6,9 @@ use crate::model::Md5;
 /// All versions of a config that clients could see at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
-    /// MD5 of the formal version; `None` when there is none.
+    /// MD5 of the stable version; `None` if there is none.
     pub formal: Option<Md5>,
-    /// The variants.
+    /// The gray versions.
     pub grays: GrayVersions,
 }
 

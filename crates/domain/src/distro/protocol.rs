@@ -1,4 +1,4 @@
-//! The replication protocol between nodes as a plain value.
+//! The replication protocol between nodes, as a state machine without I/O.
 
 mod fetch;
 mod stamps;
@@ -15,57 +15,57 @@ use stamps::Stamps;
 
 /// Maximum number of changes in a batch.
 const BATCH_COUNT: usize = 256;
-/// Maximum number of batches sent to a peer and not yet confirmed.
+/// Maximum number of unacknowledged batches per peer.
 const BATCHES_IN_FLIGHT: usize = 4;
-/// Maximum number of records that are sent in answer to [`Message::Ask`] in one call. The bucket in which it is reached
-/// is still completed. Each record takes about 1 µs.
+/// Maximum number of records sent in response to [`Message::Ask`] in one call. The bucket that reaches the limit is
+/// still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
-/// Maximum number of buckets that a peer has asked for and not yet received. Beyond it all are sent at once.
+/// Maximum number of pending bucket requests per peer. Beyond it, all are sent immediately.
 const ASKED_MAX: usize = 16 * BUCKETS;
-/// Interval at which digests are sent, ms.
+/// Interval at which digests are sent, in milliseconds.
 const VERIFY_MS: u64 = 5_000;
-/// Interval at which an idle stream sends a sign of life, ms.
+/// Heartbeat interval of an idle stream, in milliseconds.
 const ALIVE_MS: u64 = 1_000;
-/// A stream without a message for this time is considered dead, ms.
+/// A stream without a message for this many milliseconds is considered dead.
 const SILENT_MS: u64 = 5_000;
-/// If a peer is sending its records when this node's wait for clients would end, the wait is extended by this time
-/// repeatedly, ms.
+/// If a peer is still sending its records when this node's wait for clients would end, the wait is extended repeatedly
+/// by this many milliseconds.
 const HEARS_OUT_MS: u64 = 1_000;
-/// Time for which the records of a node that no other node can reach are kept, ms.
+/// Time for which the records of a node that no other node can reach are kept, in milliseconds.
 ///
 /// Clients need up to 14 s to notice that their connection is dead, then back off and register again. The Python SDK
 /// does so only every 30 s; its version 2.0 needs another 10 s to detect the broken connection. Instances that died
 /// with the node stay listed for the same time. This is acceptable: callers retry after reaching a dead provider,
 /// whereas a missing one is an outage.
 pub const GRACE_MS: u64 = 45_000;
-/// Time after which nodes take over the records of reconnecting clients from a lost node, ms. This is shortly before
-/// the grace period ends.
+/// Time after which nodes adopt the records of reconnecting clients from a lost node, in milliseconds. This is shortly
+/// before the grace period ends.
 const TAKE_OVER_MS: u64 = GRACE_MS - 15_000;
-/// The monotonic time at which a node starts, ms. It is not 0, because other nodes report for how long an origin has
-/// been unreachable, and that may have begun before this node started.
+/// The monotonic time at which a node starts, in milliseconds. It is not 0, because other nodes report how long an
+/// origin has been unreachable, and that may have begun before this node started.
 pub const BEGINNING_MS: u64 = 24 * 3_600 * 1_000;
-/// A starting node that finds no peer with data stops waiting for one after this time, ms.
+/// Time after which a starting node stops waiting for a peer with data, in milliseconds.
 const LOAD_MS: u64 = 5_000;
-/// Time for which readers must wait after a start if no other node has sent its records, ms. By then the clients of
-/// nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "When something fails"; the Rust
-/// SDK takes 13 s).
+/// Time for which readers must wait after a start if no other node has sent its records, in milliseconds. By then the
+/// clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "When something fails";
+/// the Rust SDK takes 13 s).
 pub const REDO_MS: u64 = 15_000;
 
 /// A message to send.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Out {
-    /// Id of the receiving node.
+    /// ID of the receiving node.
     pub to: u64,
     /// The message.
     pub message: Message,
 }
 
-/// Numbers for metrics.
+/// Gauges for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sizes {
     /// Number of connected peers.
     pub peers: usize,
-    /// Number of changes that the slowest peer has not confirmed.
+    /// Number of changes that the slowest peer has not acknowledged.
     pub behind: u64,
     /// Number of unreachable origins whose records are still kept.
     pub absent: usize,
@@ -76,29 +76,29 @@ pub struct Sizes {
 struct Peer {
     /// The peer as an origin; `None` before its first message.
     origin: Option<Origin>,
-    /// The peer has confirmed this node's changes up to this revision.
+    /// The peer has acknowledged this node's changes up to this revision.
     confirmed: Revision,
     /// This node's changes were sent up to this revision.
     sent: Revision,
     in_flight: usize,
-    /// True while the peer fetches buckets. It will then say from which revision to continue.
+    /// True while the peer is fetching buckets. Afterwards it reports the revision to resume from.
     waits: bool,
     /// The peer's newest own change when it first sent its digest. This node is loading until it has received all
     /// changes up to it.
     load_to: Option<Revision>,
     heard_ms: u64,
     said_ms: u64,
-    /// Set if the peer does not know all instances itself.
+    /// Set if the peer's own instance data is incomplete.
     lacks: Option<Lacks>,
-    /// Other origins whose records the peer holds, and whether it is connected to them.
+    /// Other origins whose records the peer has, and whether it is connected to them.
     hears: BTreeMap<Origin, bool>,
     pulls: BTreeMap<Origin, Pull>,
-    /// Buckets that the peer has asked for and not yet received, each with the record to continue after.
+    /// Pending bucket requests of the peer, each with the record to resume after.
     asks: BTreeMap<(Origin, usize), Option<RecordKey>>,
 }
 
 impl Peer {
-    /// True if the peer can take changes and there are some that it has not been sent.
+    /// True if there are unsent changes for the peer and it can accept them.
     fn takes_changes(&self, registry: &Registry) -> bool {
         let takes = self.origin.is_some() && !self.waits && self.in_flight < BATCHES_IN_FLIGHT;
         takes && self.sent < registry.newest()
@@ -109,17 +109,17 @@ impl Peer {
 #[derive(Debug)]
 pub struct Distro {
     me: Origin,
-    /// Ids of all members, including this node.
+    /// IDs of all members, including this node.
     members: BTreeSet<u64>,
-    /// False until this node has been told the members. It may be about to join a cluster.
+    /// False until the member list has been set. The node may be about to join a cluster.
     members_known: bool,
     peers: BTreeMap<u64, Peer>,
     /// Origins that no node can reach, and since when.
     absent: BTreeMap<Origin, u64>,
-    /// When other origins last sent something to this node or to others, monotonic ms.
+    /// When any node last received a message from each other origin, in monotonic milliseconds.
     heard_ms: BTreeMap<Origin, u64>,
-    /// For each node, the newest run whose records were dropped here. They are not accepted from other nodes again,
-    /// which may drop them a little later.
+    /// For each node, the newest run whose records were dropped locally. These records are not accepted again from
+    /// other nodes, which may drop them slightly later.
     given_up: BTreeMap<u64, u64>,
     /// Members that shared the responsibility for services at the last check.
     lived: BTreeSet<u64>,
@@ -127,19 +127,21 @@ pub struct Distro {
     stamps: Stamps,
     /// True if a peer was lost since the last [`Distro::poll`].
     lost: bool,
-    /// Since when this node has been loading; `None` once it has finished.
+    /// When this node started loading; `None` once it has finished.
     loading_since: Option<u64>,
     /// True once a peer with complete data has sent all of it.
     fed: bool,
-    /// This node's changes are saved on its disk up to this revision; `None` if they are not saved.
+    /// This node's changes are persisted up to this revision; `None` if they are not persisted.
     kept: Option<Revision>,
-    /// Until then, clients are expected to register again what this node held before it started, monotonic ms.
+    /// Deadline for clients to re-register the instances that this node had before it started, in monotonic
+    /// milliseconds.
     awaits_until_ms: u64,
     out: Vec<Out>,
 }
 
 impl Distro {
-    /// State of a node that starts without connections. If `members` is empty, it loads until it is told the members.
+    /// Creates the state of a node without connections. If `members` is empty, the node keeps loading until the members
+    /// are set.
     pub fn new(me: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
         assert!(
             now_ms >= BEGINNING_MS,
@@ -178,24 +180,24 @@ impl Distro {
         self.peers.retain(|peer, _| self.members.contains(peer));
     }
 
-    /// True while readers must not be answered, because this node may not know all instances yet.
+    /// True while reads must not be served, because this node may not know all instances yet.
     pub fn is_loading(&self) -> bool {
         self.loading_since.is_some()
     }
 
-    /// Expects clients to register again until then what this node held before it started. Data of a peer that knows
-    /// all instances makes this wait unnecessary.
+    /// Waits until `until_ms` for clients to re-register the instances that this node had before it started. Complete
+    /// data from a peer ends the wait early.
     pub fn await_clients(&mut self, until_ms: u64) {
         self.awaits_until_ms = until_ms;
     }
 
-    /// Tells up to which revision this node's changes are saved on its disk. Removals after it are remembered, as they
-    /// are for a peer that has not confirmed them.
+    /// Sets the revision up to which this node's changes are persisted. Later removals are retained, as they are for a
+    /// peer that has not acknowledged them.
     pub fn set_kept(&mut self, kept: Option<Revision>) {
         self.kept = kept;
     }
 
-    /// True while only clients can tell which instances exist and still need time to register again.
+    /// True while clients are the only source of instance data and still need time to register again.
     pub fn awaits_clients(&self, now_ms: u64) -> bool {
         !self.fed && now_ms < self.awaits_until_ms
     }
@@ -224,7 +226,7 @@ impl Distro {
         self.living().count() * 2 > self.members.len()
     }
 
-    /// Numbers for metrics.
+    /// Gauges for metrics.
     pub fn sizes(&self, registry: &Registry) -> Sizes {
         let newest = registry.newest().0;
         let behind = self
@@ -238,13 +240,13 @@ impl Distro {
         }
     }
 
-    /// Takes the messages to send. Their order must be kept for each peer.
+    /// Takes the outgoing messages. Their order must be preserved for each peer.
     pub fn take_out(&mut self) -> Vec<Out> {
         std::mem::take(&mut self.out)
     }
 
-    /// A stream to a peer was opened. Returns false if the peer is not a member as far as this node knows. Messages on
-    /// such a stream would be ignored, so the caller must close it and connect again.
+    /// Handles a newly opened stream to a peer. Returns false if the peer is not a known member. Messages on such a
+    /// stream would be ignored, so the caller must close it and reconnect.
     pub fn on_connected(&mut self, now_ms: u64, registry: &Registry, peer: u64) -> bool {
         if !self.members.contains(&peer) || peer == self.me.node {
             return false;
@@ -281,9 +283,9 @@ impl Distro {
         true
     }
 
-    /// A stream to a peer was closed. Messages that were not yet confirmed may be lost.
+    /// Handles a closed stream to a peer. Unacknowledged messages may be lost.
     ///
-    /// A node that is still loading asks the other peers again in the next [`Distro::poll`].
+    /// A node that is still loading queries the other peers again in the next [`Distro::poll`].
     pub fn on_disconnected(&mut self, peer: u64) {
         if let Some(peer) = self.peers.remove(&peer) {
             if let Some(origin) = peer.origin {
@@ -331,7 +333,7 @@ impl Distro {
                 begin_again,
             } => {
                 if peer.lacks.is_some() && lacks.is_none() {
-                    // The peer has complete data from now on, so its present revision is the one to load up to.
+                    // The peer now has complete data, so its current revision becomes the load target.
                     peer.load_to = None;
                 }
                 peer.lacks = lacks;
@@ -363,8 +365,8 @@ impl Distro {
         }
     }
 
-    /// Sends what is due because time has passed or the registry has changed. Must be called at least every 100 ms.
-    /// Returns peers that have been silent for too long; the caller must close their streams.
+    /// Sends the messages that are due because of a timer or a registry change. Must be called at least every 100 ms.
+    /// Returns the peers that have timed out; the caller must close their streams.
     pub fn poll(&mut self, now_ms: u64, registry: &mut Registry) -> Vec<u64> {
         let silent = |peer: &Peer| now_ms >= peer.heard_ms + SILENT_MS;
         let dead: Vec<u64> = self
@@ -378,7 +380,7 @@ impl Distro {
         }
         self.hear_out_again(now_ms);
         registry.set_alone(self.members_known && self.members.len() == 1);
-        // Without other members nobody has to confirm anything.
+        // Without other members, no acknowledgements are needed.
         self.on_confirmed(registry);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
         if now_ms >= self.verified_ms + VERIFY_MS {
@@ -415,13 +417,13 @@ impl Distro {
         }
     }
 
-    /// True if [`Distro::poll`] has something to do at once.
+    /// True if [`Distro::poll`] should be called immediately.
     pub fn is_due(&self, registry: &Registry) -> bool {
         let to_say = |peer: &Peer| !peer.asks.is_empty() || peer.takes_changes(registry);
         self.is_loading() || self.peers.values().any(to_say)
     }
 
-    /// Sends a peer the buckets that it has asked for, until `room` records are used up. Returns the remaining number.
+    /// Sends a peer its requested buckets, within a budget of `room` records. Returns the remaining budget.
     fn send_buckets(&mut self, now_ms: u64, registry: &Registry, to: u64, mut room: usize) -> usize {
         while room > 0
             && let Some(peer) = self.peers.get_mut(&to)
@@ -434,8 +436,8 @@ impl Distro {
         room
     }
 
-    /// Sends a peer the changes that it lacks. `made` holds the batches built in this call of [`Distro::poll`]: peers
-    /// that need the same changes share one batch.
+    /// Sends a peer the changes that it is missing. `made` caches the batches built in this call of [`Distro::poll`]:
+    /// peers that need the same changes share one batch.
     fn send_changes(&mut self, now_ms: u64, registry: &Registry, to: u64, made: &mut Vec<Arc<Batch>>) {
         loop {
             let Some(peer) = self.peers.get_mut(&to) else {
@@ -473,7 +475,7 @@ impl Distro {
         self.say(now_ms, from, Message::Known { origin, known, go_on });
     }
 
-    /// Lets the registry forget removals and tombstones that every member has confirmed and that are saved on the disk.
+    /// Lets the registry discard removals and tombstones that are persisted and acknowledged by every member.
     fn on_confirmed(&mut self, registry: &mut Registry) {
         if !self.members_known {
             return;
@@ -528,8 +530,8 @@ impl Distro {
         );
     }
 
-    /// Extends the deadlines of all instances when members were connected or lost: beats may now go to another node,
-    /// and clients need time to reach it.
+    /// Extends the deadlines of all instances when members connect or disconnect: heartbeats may now go to another
+    /// node, and clients need time to reach it.
     fn watch_living(&mut self, now_ms: u64, registry: &mut Registry) {
         let living: BTreeSet<u64> = self.living().collect();
         if living != self.lived {
@@ -574,7 +576,7 @@ impl Distro {
                     Dropped::All => drop(self.absent.remove(&origin)),
                     // The next poll continues.
                     Dropped::More => {}
-                    // What is left is checked again after [`VERIFY_MS`].
+                    // The remaining records are checked again after [`VERIFY_MS`].
                     Dropped::Covering => {
                         let again = (now_ms + VERIFY_MS).saturating_sub(GRACE_MS);
                         self.absent.insert(origin, again);
@@ -584,8 +586,8 @@ impl Distro {
         }
     }
 
-    /// Asks all peers for their digests again if a peer was lost while this node was loading from it. The others did
-    /// not offer their copies of its records as long as it was connected.
+    /// Requests the digests of all peers again if a peer was lost while this node was loading from it. The others did
+    /// not offer their copies of its records while it was connected.
     fn hear_out_again(&mut self, now_ms: u64) {
         if !std::mem::take(&mut self.lost) || !self.is_loading() {
             return;
@@ -602,10 +604,10 @@ impl Distro {
     /// Ends the loading phase. It ends when all members have sent their data. After [`LOAD_MS`] it ends even if members
     /// are missing, unless a peer with data is still sending.
     ///
-    /// If no peer had complete data, this node waits for clients. If it held instances before, the length of the wait
-    /// is already set. Otherwise it waits as long as the others do, since they only know what a few clients have
-    /// registered so far. It also waits if it could not reach all members, because a missing one may know more. After
-    /// the wait its data counts as complete.
+    /// If no peer had complete data, this node waits for clients. If it had instances before, the length of the wait is
+    /// already set. Otherwise it waits as long as its peers do, since they only have what a few clients have registered
+    /// so far. It also waits if it could not reach all members, because a missing one may have more data. After the
+    /// wait its data counts as complete.
     fn watch_load(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
             (Some(origin), Some(to)) => registry.known(origin) >= to && peer.pulls.is_empty(),
@@ -615,7 +617,7 @@ impl Distro {
             if !self.fed && now_ms < self.awaits_until_ms {
                 let knows = |peer: &&Peer| peer.lacks.is_none() && peer.load_to.is_some();
                 self.fed = self.peers.values().filter(knows).any(has_sent_all);
-                // A peer that has begun to send its data may finish.
+                // A peer that has started sending its data is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
                     self.awaits_until_ms = self.awaits_until_ms.max(now_ms + HEARS_OUT_MS);
                 }

@@ -2,7 +2,7 @@
 
 use crate::model::ServiceKey;
 
-/// The member that is responsible for a service: the one with the highest hash of service and node id (rendezvous
+/// The member that is responsible for a service: the one with the highest hash of service and node ID (rendezvous
 /// hashing). When a member joins or leaves, only the services that it gains or loses move. The order of `members` does
 /// not matter; `None` if there are none.
 pub fn responsible(service: &ServiceKey, members: impl IntoIterator<Item = u64>) -> Option<u64> {

@@ -1,23 +1,23 @@
-//! The address of a followed registry, which must not carry a login into messages.
+//! The address of the remote registry. Credentials in it must not leak into messages.
 
 use std::borrow::Cow;
 
 use crate::model::without_login;
 
-/// Reason in the history for a config that was copied. The address follows.
+/// Prefix of the history reason for a copied config. The address is appended.
 pub const COPIED_FROM: &str = "copied from ";
-/// Reason in the history for a content that has lost against ours. The address follows.
+/// Prefix of the history reason for remote content that lost a conflict. The address is appended.
 pub const LOST_FROM: &str = "lost against the config here; from ";
 
-/// An address in which it is not clear where the login ends.
+/// An address whose credentials cannot be separated from its host unambiguously.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the URL contains an @ after the host: specify the username and password separately")]
 pub struct UnclearAddress;
 
-/// The address that is stored for what an operator has typed. A login in it is never used, so it is dropped.
+/// Normalizes an address entered by an operator for storage. Credentials in it are never used, so they are dropped.
 ///
 /// # Errors
-/// The text after the last `@` may not be the host that was meant.
+/// The text after the last `@` might not be the intended host.
 pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
     let one = |typed: &str| match after_authority(typed).contains('@') {
         true => Err(UnclearAddress),
@@ -31,7 +31,7 @@ pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
     Ok(all.map(one).collect::<Result<Vec<_>, _>>()?.join(","))
 }
 
-/// The reason of a change without the login of a followed registry. Version 0.3 wrote the address as it was typed.
+/// Strips the credentials of the remote registry from a change reason. Version 0.3 stored the address verbatim.
 pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
     let begin = [COPIED_FROM, LOST_FROM]
         .iter()
@@ -40,7 +40,7 @@ pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
         return reason.into();
     };
     let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
-    // The colon tells a login from a mail address.
+    // The colon distinguishes credentials from an email address.
     let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
     match has_login && !after_authority(url).contains('@') {
         true => format!("{before}{}{after}", without_login(url)).into(),
@@ -48,7 +48,7 @@ pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
     }
 }
 
-/// Path, query and fragment.
+/// Returns the path, query and fragment of a URL.
 fn after_authority(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     rest.split_once(['/', '?', '#']).map_or("", |(_, after)| after)

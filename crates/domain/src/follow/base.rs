@@ -1,21 +1,22 @@
-//! The sync base: the MD5s that this cluster and another registry had when they last agreed on a config, a persistent
-//! instance or a namespace. Import, `follow` and export read and update the same notes, so each of them knows which side
-//! has changed since any of the others ran.
+//! The sync base: the MD5s of a config, persistent instance or namespace when it was last in sync between this cluster
+//! and a remote registry. Import, `follow` and export share the same sync records, so each of them can detect which
+//! side has changed since any of them last ran.
 
 use std::collections::BTreeMap;
 
 use super::{Agreed, Followed};
 use crate::model::{ConfigKey, Md5, without_login};
 
-/// Identifies the registry of a note by a hash of its address. It is stored, so all versions must compute the same.
+/// Identifies the registry of a sync record by a hash of its address. The hash is persisted, so it must be stable
+/// across versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RegistryId(pub u64);
 
 impl RegistryId {
-    /// The registry of the current follow task, whichever address it has.
+    /// The registry of the current sync task, regardless of its address.
     pub const FOLLOWED: RegistryId = RegistryId(0);
 
-    /// The ID for an address. Scheme, login, the default port and the default path do not affect it.
+    /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
     pub fn of(address: &str) -> RegistryId {
         let address = without_login(address.trim()).to_lowercase();
         let place = address.split_once("://").map_or(&*address, |(_, place)| place);
@@ -30,7 +31,8 @@ impl RegistryId {
         RegistryId(hash.max(1))
     }
 
-    /// Parses what [`std::fmt::Display`] writes. [`RegistryId::FOLLOWED`] is refused: it is internal to the follower.
+    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::FOLLOWED`], which is internal to the sync
+    /// worker.
     pub fn from_hex(text: &str) -> Option<RegistryId> {
         u64::from_str_radix(text, 16)
             .ok()
@@ -45,22 +47,22 @@ impl std::fmt::Display for RegistryId {
     }
 }
 
-/// The base of one config, persistent instance or namespace.
+/// The sync base of one config, persistent instance or namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BaseEntry {
     /// The config, instance or namespace.
     pub about: Followed,
     /// The MD5s of both sides.
     pub agreed: Agreed,
-    /// The other side.
+    /// The remote registry.
     pub registry: RegistryId,
 }
 
 impl Agreed {
-    /// The base of a namespace, which records only that both sides had it.
+    /// The sync base of a namespace, which records only that it existed on both sides.
     pub const EXISTS: Agreed = Agreed::on(Md5([0; 16]));
 
-    /// Both sides have this MD5.
+    /// Creates a sync base with the same MD5 on both sides.
     pub const fn on(md5: Md5) -> Agreed {
         Agreed {
             theirs: md5,
@@ -69,11 +71,12 @@ impl Agreed {
     }
 }
 
-/// Selects the IDs in a base that denote the registry at `addresses`, whose configs have the MD5s that `md5_there` returns.
+/// Selects the IDs in a sync base that refer to the registry at `addresses`. `md5_there` returns the MD5s of that
+/// registry's configs.
 ///
-/// Nacos has no cluster ID, and one registry is reached through its nodes, a load balancer and its database. So another ID
-/// also counts if most of its configs are unchanged there. An unrelated or empty registry fails that test, and its missing
-/// configs are not taken for deletions.
+/// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So
+/// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry
+/// fails that test, so its missing configs are not mistaken for deletions.
 pub fn matching_registries(
     base: &[BaseEntry],
     addresses: &[RegistryId],

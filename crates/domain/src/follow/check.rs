@@ -1,4 +1,4 @@
-//! The follower's check of itself: whether consumers get the same on both sides.
+//! Consistency check of the sync: verifies that consumers get the same instances from both registries.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,14 @@ use super::Registered;
 use super::copies_there::without_beat_times;
 use crate::model::Endpoint;
 
-/// Number of checks in a row that must find a difference before it counts. A change on its way is seen by one.
+/// Number of consecutive checks that must find a difference before it is reported. A single check may see a change that
+/// is in flight.
 const LASTS: u8 = 3;
-/// Maximum number of differences that are watched.
+/// Maximum number of tracked differences.
 const WATCHED_MAX: usize = 1_000;
 
-/// Why the consumers of a service are not served alike; `None` if they are. The lists are what SDKs get. Only the presence
-/// counts of instances for which `may_differ` is true.
+/// Describes how the instance lists that SDKs get for a service differ; `None` if they match. Instances for which
+/// `may_differ` is true are compared only by presence.
 pub fn difference(
     theirs: &[(Endpoint, Registered)],
     ours: &[(Endpoint, Registered)],
@@ -52,7 +53,7 @@ pub fn difference(
     })
 }
 
-/// The differences that checks have found, and which of them last.
+/// Tracks the differences found by consistency checks, and which of them persist.
 #[derive(Debug)]
 pub struct Differences<K>(BTreeMap<K, (u8, String)>);
 
@@ -71,12 +72,12 @@ impl<K: Ord> Differences<K> {
         }
     }
 
-    /// What must be checked again soon.
+    /// Returns the keys that must be checked again soon.
     pub fn watched(&self) -> impl Iterator<Item = &K> {
         self.0.keys()
     }
 
-    /// What has lasted, and why it differs.
+    /// Returns the persistent differences with their descriptions.
     pub fn lasting(&self) -> impl Iterator<Item = (&K, &str)> {
         let lasting = self.0.iter().filter(|(_, (times, _))| *times >= LASTS);
         lasting.map(|(about, (_, why))| (about, why.as_str()))

@@ -1,6 +1,7 @@
-//! The copies here of instances that applications have registered there.
+//! Local copies of instances that applications registered in the remote registry.
 //!
-//! An application that is registered on both sides has a copy, too: nobody sees it before the application leaves here.
+//! An application that is registered on both sides also has a copy, which stays hidden until the application
+//! deregisters locally.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -11,16 +12,17 @@ use super::plan::{Comparison, Plan, Target, Verb};
 use super::{Registered, RemovalEffect};
 use crate::model::Endpoint;
 
-/// Time for which Nacos keeps an instance offline after it has gone, ms.
+/// How long Nacos keeps an instance disabled after it disappears, in milliseconds.
 const HELD_MS: u64 = 60_000;
 
-/// What is known of the copies here, besides what the registry has.
+/// Sync state of the local copies, in addition to the data in the registry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CopiesHere {
-    /// Instances with a change from here that is on its way there.
+    /// Instances with a local change that is in flight to the remote registry.
     edited: BTreeMap<Endpoint, Link>,
-    /// Copies of offline instances that are gone there, with the time since when, ms. Such a copy keeps its application
-    /// offline if that starts here (`naming::service`), until the other registry has shown whether an operator wants that.
+    /// Copies of disabled instances that disappeared remotely, with the time of disappearance in milliseconds. If the
+    /// application starts locally, such a copy keeps it disabled (`naming::service`) until the remote registry shows
+    /// whether an operator intended that.
     held: BTreeMap<Endpoint, u64>,
 }
 
@@ -63,7 +65,7 @@ impl CopiesHere {
                 ours.contains(&address(endpoint)) || sorted.addresses.contains(&address(endpoint));
             let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_out();
             let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
-            // Changes by operators are made before copies are removed.
+            // Operator changes are applied before copies are removed.
             if can_hold && !made.is_listed(endpoint) && sides.now_ms < since_ms + HELD_MS {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {
@@ -92,9 +94,9 @@ impl CopiesHere {
     }
 }
 
-/// Merges what an operator has set here with what is listed there. The stored copy is the base: it is the list before.
-/// While the edit there `may_end` with no operator's doing, ours wins unless the instance goes offline. It is made again
-/// afterwards.
+/// Merges local operator overrides with the remotely listed instance. The merge base is the stored copy, which reflects
+/// the previous list. While the remote edit may expire by itself (`may_end`), the local value wins unless the instance
+/// goes offline. The edit is reapplied afterwards.
 fn carry_edits(
     sides: Comparison<'_>,
     endpoint: &Endpoint,

@@ -1,10 +1,10 @@
-//! The copies there of instances that applications have registered here.
+//! Remote copies of instances that applications registered in this cluster.
 //!
-//! Only what an application has registered itself is copied, never a copy. An instance there is a copy if it has the mark
-//! of this cluster *and* the replicated state lists it. The mark alone says too little: an edit in the console of Nacos keeps
-//! it for the next instance at that address.
+//! Only instances registered by applications are copied, never copies. A remote instance is a copy if it has the marker
+//! of this cluster *and* the replicated state lists it. The marker alone is not sufficient: an edit in the Nacos
+//! console passes it on to the next instance at that address.
 //!
-//! An application is recognized by its address and port. If it registers on both sides, its copy there ends.
+//! An application is identified by its IP address and port. If it registers on both sides, its remote copy is removed.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -15,26 +15,26 @@ use super::{Note, Registered};
 use crate::model::Endpoint;
 use crate::naming::{Instance, preserved};
 
-/// Time for which a copy that has ended may still be listed, ms.
+/// How long a deregistered copy may still be listed, in milliseconds.
 const LISTED_MS: u64 = 5_000;
-/// Time after which a failed deregistration is repeated, ms.
+/// Retry interval for a failed deregistration, in milliseconds.
 const AGAIN_MS: u64 = 2_000;
-/// Nacos drops an edit 60 to 65 s after any deregistration at its address, even if another client has that address
-/// registered. These are the times between which that can happen, ms.
+/// Nacos drops an edit 60 to 65 s after any deregistration at its address, even if another client has registered that
+/// address. This is the window in which that can happen, in milliseconds.
 const EDIT_ENDS_MS: std::ops::Range<u64> = 58_000..70_000;
 
-/// Address and port.
+/// IP address and port.
 pub(super) type Address<'a> = (&'a str, u16);
 
 pub(super) fn address(endpoint: &Endpoint) -> Address<'_> {
     (&endpoint.ip, endpoint.port)
 }
 
-/// What the other registry lists, by who has registered it.
+/// The instances listed by the remote registry, grouped by who registered them.
 #[derive(Default)]
 pub(super) struct Sorted<'a> {
     pub(super) applications: BTreeMap<&'a Endpoint, &'a Registered>,
-    /// Addresses of these.
+    /// The addresses of the instances that applications registered.
     pub(super) addresses: HashSet<Address<'a>>,
     copies: BTreeMap<&'a Endpoint, &'a Registered>,
 }
@@ -42,30 +42,32 @@ pub(super) struct Sorted<'a> {
 #[derive(Clone, Debug, Default)]
 struct Copy {
     link: Link,
-    /// What the replicated state has. No copy is registered without that: a successor must know all of them.
+    /// The sync record in the replicated state. A copy is never registered without one, because the next leader must
+    /// know all copies.
     note: Option<Note>,
-    /// What it is registered as; `None` if this node has not compared it yet.
+    /// The registered content; `None` if this node has not compared the copy yet.
     content: Option<Registered>,
-    /// How it was last listed.
+    /// The instance as the remote registry last listed it.
     listed: Option<Arc<Instance>>,
-    /// When it was deregistered, ms.
+    /// Time of deregistration, in milliseconds.
     ended_ms: Option<u64>,
-    /// Whether its application was registered there by then.
+    /// Whether the application was also registered remotely at that time.
     was_doubled: bool,
 }
 
-/// The copies there of one service, and those that have just ended.
+/// The remote copies of one service, including recently deregistered ones.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CopiesThere(BTreeMap<Endpoint, Copy>);
 
-/// Names of the metadata by which an application asks for other times of its beats.
+/// Metadata keys with which an application overrides its heartbeat interval and timeouts.
 pub const BEAT_TIMES: [&str; 3] = [
     preserved::BEAT_INTERVAL,
     preserved::BEAT_TIMEOUT,
     preserved::DELETE_TIMEOUT,
 ];
 
-/// An instance as its copy has it. The follower sends a beat every 5 s, so shorter times of the application would end it.
+/// Strips the heartbeat settings from an instance. The sync worker sends a heartbeat every 5 s, so a shorter timeout
+/// would expire the copy.
 pub fn without_beat_times(instance: &Arc<Instance>) -> Arc<Instance> {
     if BEAT_TIMES
         .iter()
@@ -97,7 +99,8 @@ impl CopiesThere {
                 Made::ByUs => false,
                 Made::ByApplication => known.is_some_and(|copy| copy.has_lost_its_mark(sides, listed)),
             };
-            // An application that was killed there is listed as unhealthy for a while, even if it runs here by now.
+            // An application that was killed remotely stays listed as unhealthy for a while, even if it now runs
+            // locally.
             let is_left =
                 !registered.healthy && sides.here.clients.get(endpoint).is_some_and(|it| it.healthy);
             if is_copy {
@@ -112,7 +115,7 @@ impl CopiesThere {
 
     pub(super) fn compare(&mut self, sides: Comparison<'_>, sorted: &Sorted<'_>, plan: &mut Plan) {
         let is_wanted = |endpoint: &Endpoint| !sorted.addresses.contains(&address(endpoint));
-        // Ends come first: a deregistration ignores the cluster.
+        // Deregister first, because a deregistration ignores the cluster name.
         self.0.retain(|endpoint, copy| {
             (sides.here.clients.contains_key(endpoint) && is_wanted(endpoint))
                 || copy.end(sides, sorted, endpoint, plan)
@@ -140,13 +143,13 @@ impl CopiesThere {
         Some(copy.content.as_ref())
     }
 
-    /// Whether the copy has been listed, so that edits at its address are known.
+    /// Whether the copy has appeared in a remote list, so that edits at its address are known.
     pub(super) fn is_listed(&self, endpoint: &Endpoint) -> bool {
         let copy = self.0.get(endpoint);
         copy.is_some_and(|copy| copy.is_living() && copy.listed.is_some())
     }
 
-    /// Whether the edit of an application there may end now, because its copy was deregistered beside it.
+    /// Whether the remote edit of an application may expire now, because a copy at the same address was deregistered.
     pub(super) fn may_end_edit(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
         let ended_ms = self
             .0
@@ -178,8 +181,8 @@ impl Copy {
         self.note.is_some() && self.ended_ms.is_none()
     }
 
-    /// True if somebody has replaced its metadata, which Nacos 1 and r-nacos allow. An application that has registered in its
-    /// place has the metadata that it has here.
+    /// Whether the metadata of the copy was replaced, which Nacos 1 and r-nacos allow. An application that registered
+    /// in its place would have the same metadata as it has locally.
     fn has_lost_its_mark(&self, sides: Comparison<'_>, listed: &Listed) -> bool {
         let theirs = without_beat_times(&listed.registered.instance);
         let differs = |known: &Registered| without_beat_times(&known.instance).metadata != theirs.metadata;
@@ -191,7 +194,7 @@ impl Copy {
             && here.is_some_and(differs)
     }
 
-    /// Begins a new copy. A list can still show the one before it, and an edit of ours can outlast that.
+    /// Starts a new copy. A list may still show the previous copy, and an edit by this cluster may outlive that copy.
     fn begin(&mut self, now_ms: u64, registered: &Registered) {
         let has_just_ended = self.ended_ms.take().is_some_and(|ms| now_ms < ms + LISTED_MS);
         let before = self.listed.take().filter(|_| has_just_ended);
@@ -200,7 +203,7 @@ impl Copy {
         self.link = Link::new(&plain, earlier.collect(), self.link.is_edited);
     }
 
-    /// Registers the copy, and carries changes of either side to the other.
+    /// Registers the copy and propagates changes in both directions.
     fn keep(
         &mut self,
         sides: Comparison<'_>,
@@ -231,7 +234,7 @@ impl Copy {
             plan.notes
                 .push((Target::Copy, endpoint.clone(), Some(agreed(&here))));
         }
-        // An edit has kept the times of the application, or version 0.3 has registered them.
+        // An edit preserved the application's heartbeat settings, or version 0.3 registered them.
         let has_beat_times = self.listed.is_none()
             && listed.map(|listed| &listed.instance) != there.as_ref()
             && there.is_some();
@@ -245,7 +248,8 @@ impl Copy {
         if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
             plan.write(Verb::Register, Target::Copy, endpoint, &wanted);
         }
-        // An edit replaces the one before, which is only known from a list. So a new copy is edited only if it might be served.
+        // An edit replaces the previous edit, which is known only from a list. So a new copy is edited only if it might
+        // receive traffic.
         let is_held = sides
             .here
             .copies
@@ -264,14 +268,15 @@ impl Copy {
             self.link.is_edited = true;
             plan.edit(sides.rules, Target::Copy, endpoint, &wanted);
         }
-        // An edit that is unmarked must exist: Nacos would otherwise make one that enables the instance.
+        // The edit must exist before its marker is removed. Otherwise Nacos would create an edit that enables the
+        // instance.
         if sides.rules.keeps_edits && wanted.instance != here {
             plan.write(Verb::Unmark, Target::Copy, endpoint, &wanted);
         }
         self.listed = there.or(self.listed.take());
     }
 
-    /// Ends the copy. Returns whether it must still be remembered.
+    /// Removes the copy. Returns whether it must still be tracked.
     fn end(
         &mut self,
         sides: Comparison<'_>,
@@ -292,7 +297,7 @@ impl Copy {
         let has_returned = sorted.addresses.contains(&address(endpoint));
         self.was_doubled = listed.is_some() && has_returned;
         if listed.is_none() && has_returned {
-            // The application has registered in its place.
+            // The application has registered in place of the copy.
             return true;
         }
         let mut last = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
@@ -301,7 +306,8 @@ impl Copy {
         });
         plan.write(Verb::Deregister, Target::Copy, endpoint, &last);
         if sides.rules.keeps_edits && self.link.is_edited && (listed.is_some() || self.listed.is_some()) {
-            // The edit there outlasts the copy. It must keep neither the mark, nor that the application was shutting down.
+            // The remote edit outlives the copy. It must keep neither the marker nor the disabled state from the
+            // application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
             last.instance = sides.here.shown(endpoint, &last.instance);
             plan.edit(sides.rules, Target::Copy, endpoint, &last);

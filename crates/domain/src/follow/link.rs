@@ -1,27 +1,28 @@
-//! Keeps weight, `enabled` and metadata of an instance equal while operators and its application change them on both sides.
+//! Keeps the weight, `enabled` flag and metadata of an instance in sync while operators and the application change them
+//! on both sides.
 //!
-//! Each of these fields is merged by itself: the side that has changed it wins, and this cluster if both have. Two habits of
-//! Nacos make this harder:
+//! Each field is merged independently: the side that changed it wins, and this cluster wins if both did. Two Nacos
+//! behaviors complicate this:
 //!
-//! * Its lists show a write half a second later. Until then, an old value is no change there.
-//! * From version 2 on, it keeps what an operator has edited apart from the registration, and that hides every later
-//!   registration. Only another edit gets through.
+//! * Lists reflect a write only after half a second. Until then, an old value is not a remote change.
+//! * Since version 2, operator edits are stored separately from the registration and override every later registration.
+//!   Only another edit takes effect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::naming::{Instance, Metadata, MetadataPatch, OverridePatch};
 
-/// Time after which a registration that is still not listed is taken for hidden by an edit, ms.
+/// Time after which a registration that is still not listed is assumed to be overridden by an edit, in milliseconds.
 const HIDDEN_MS: u64 = 2_000;
-/// Time after which a write is repeated from then on, ms.
+/// Interval between subsequent retries of a write, in milliseconds.
 const AGAIN_MS: u64 = 10_000;
-/// Time after a write for which a list may still show the writes before it, ms.
+/// How long after a write a list may still show earlier writes, in milliseconds.
 const ECHO_MS: u64 = 3_000;
-/// Maximum number of writes that are remembered.
+/// Maximum number of tracked writes.
 const SENT_MAX: usize = 16;
 
-/// A part of an instance that can be changed by itself.
+/// A part of an instance that can change independently.
 #[derive(Clone, Copy)]
 enum Field<'a> {
     Weight,
@@ -39,7 +40,7 @@ impl Field<'_> {
     }
 }
 
-/// `kept`, with the chosen fields of `other`.
+/// Returns `kept` with the selected fields taken from `other`.
 fn mixed(kept: &Arc<Instance>, other: &Instance, is_chosen: impl Fn(Field<'_>) -> bool) -> Arc<Instance> {
     if **kept == *other {
         return Arc::clone(kept);
@@ -56,35 +57,36 @@ fn mixed(kept: &Arc<Instance>, other: &Instance, is_chosen: impl Fn(Field<'_>) -
     })
 }
 
-/// Why something is written there.
+/// Whether a write to the remote registry is a first attempt or a retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Attempt {
-    /// It is new.
+    /// The value has not been written before.
     First,
-    /// An earlier write has not shown.
+    /// An earlier write has not appeared in the list.
     Again,
 }
 
-/// What is known of an instance that both sides have.
+/// Merge state of an instance that exists on both sides.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
-    /// Each field as it was when both sides last had the same; `None` until both were compared.
+    /// The merge base: the last value of each field that was equal on both sides. `None` until the first comparison.
     pub(super) base: Option<Arc<Instance>>,
-    /// What was written there and may still come back in lists, oldest first.
+    /// Remote writes that may still appear in lists, oldest first.
     sent: Vec<Arc<Instance>>,
-    /// What this cluster has left at the address before. It may be listed until the two sides are equal.
+    /// Values that this cluster previously left at the address. They may be listed until both sides are in sync.
     earlier: Vec<Arc<Instance>>,
-    /// Time of the last write, ms.
+    /// Time of the last write, in milliseconds.
     sent_ms: u64,
-    /// Whether that was a repetition.
+    /// Whether the last write was a retry.
     is_repeated: bool,
-    /// Whether the other registry is known to have an edit for it.
+    /// Whether the remote registry is known to have an edit for the instance.
     pub(super) is_edited: bool,
 }
 
 impl Link {
-    /// The link of an instance that is new there. Whatever is listed otherwise than it is registered was edited there.
-    /// `earlier` is what this cluster has left at its address before.
+    /// Creates the state for an instance that is new in the remote registry. Any listed value that differs from the
+    /// registration counts as a remote edit. `earlier` contains the values that this cluster previously left at the
+    /// address.
     pub(super) fn new(registered: &Arc<Instance>, earlier: Vec<Arc<Instance>>, is_edited: bool) -> Link {
         Link {
             base: Some(Arc::clone(registered)),
@@ -108,7 +110,7 @@ impl Link {
         })
     }
 
-    /// What both sides must have, given what they have now.
+    /// Merges the current local and remote values, and returns the instance that both sides must have.
     pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
         let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
         let is_echo = |field: Field<'_>| {
@@ -117,7 +119,8 @@ impl Link {
                 .chain(&self.earlier)
                 .any(|sent| field.is_same(sent, there))
         };
-        // A third value after ours was written is newer. If it is not, ours will be listed next, as a change there.
+        // A third value that appears after the local one was written is newer. If it is not, the local value is listed
+        // next and counts as a remote change.
         let is_written = |field: Field<'_>| self.sent.last().is_some_and(|last| field.is_same(last, here));
         let is_newer = |field: Field<'_>| is_written(field) && !field.is_same(there, &base);
         let merged = mixed(here, there, |field| {
@@ -136,7 +139,8 @@ impl Link {
         merged
     }
 
-    /// Decides whether `wanted` is written there now, and remembers it. `there` is what is listed, if anything.
+    /// Decides whether to write `wanted` to the remote registry now, and records the write. `there` is the listed
+    /// instance, if any.
     pub(super) fn write(
         &mut self,
         now_ms: u64,
@@ -170,7 +174,7 @@ impl Link {
         Some(attempt)
     }
 
-    /// What was written there and is not confirmed yet.
+    /// Returns the remote writes that are not confirmed yet.
     pub(super) fn sent(&self) -> &[Arc<Instance>] {
         &self.sent
     }
@@ -181,7 +185,7 @@ impl Link {
     }
 }
 
-/// The changes that lead from one content of an instance to another, as changes by an operator.
+/// Returns the operator patches that turn `before` into `after`.
 pub(super) fn changes(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
     let given = after.metadata.iter();
     let given: Metadata = given
@@ -224,7 +228,7 @@ mod tests {
         })
     }
 
-    /// One comparison: what both sides must have, and whether it is written.
+    /// Runs one comparison. Returns the merged instance and whether it is written.
     fn compare(
         link: &mut Link,
         now_ms: u64,

@@ -1,15 +1,15 @@
-//! Merges the configs by which Dubbo finds applications.
+//! Merges Dubbo's interface-to-application mapping configs.
 //!
-//! Each config in the group `mapping` is named after an interface and lists the applications that offer it, separated by
-//! commas. Applications add themselves when they start, on the side on which they are registered. So both sides change
-//! at once while applications move, and both changes are right.
+//! Each config in the group `mapping` is named after an interface and contains a comma-separated list of the
+//! applications that provide it. On startup, an application adds itself on the side where it is registered. So both
+//! sides change concurrently during a migration, and both changes are valid.
 
 use std::collections::BTreeSet;
 
-/// The group of these configs.
+/// The config group of Dubbo's mappings.
 pub const GROUP: &str = "mapping";
 
-/// The names of both lists. They are sorted, so that the result does not depend on the side.
+/// Returns the union of both lists, sorted so that the result is the same on both sides.
 pub fn merged(theirs: &str, ours: &str) -> String {
     let names = theirs.split(',').chain(ours.split(','));
     let names: BTreeSet<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();

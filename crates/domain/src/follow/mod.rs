@@ -1,28 +1,28 @@
-//! Keeps this cluster and another registry equal while applications move from there to here: all decisions, as plain
-//! values. The other registry is a running Nacos or r-nacos.
+//! Decision logic that keeps this cluster in sync with a remote registry during a live migration. The remote registry
+//! is a running Nacos or r-nacos.
 //!
-//! | file | decides |
+//! | Module | Responsibility |
 //! |---|---|
-//! | `sides` | for a config or a persistent instance: which side has changed, and who wins if both have; the same for read-only copies |
-//! | `base` | which stored agreements apply to a registry; import and export use them too |
-//! | `mapping` | how the lists of Dubbo's group `mapping` are merged |
-//! | `removals` | which removals are carried out at once, which wait, and which an operator must confirm |
-//! | `service` | for a service: everything, with the next four files; `plan` has what it is given and what it returns |
-//! | `copies_there` | which instances here get a copy there, and when that ends |
-//! | `copies_here` | the same in the other direction |
-//! | `persistent` | which persistent instances are copied or removed |
-//! | `link` | for an instance on both sides: whose weight, `enabled` and metadata count |
-//! | `check` | whether consumers get the same on both sides |
-//! | `new_names` | which rows of a long list are read to find new names |
-//! | `pauses` | how long the follower rests between two comparisons |
-//! | `task` | nothing: it is what the replicated state remembers of all this |
+//! | `sides` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
+//! | `base` | matching a stored sync base to a registry; also used by import and export |
+//! | `mapping` | merging the lists in Dubbo's `mapping` group |
+//! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
+//! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
+//! | `copies_there` | creating and removing remote copies of local instances |
+//! | `copies_here` | creating and removing local copies of remote instances |
+//! | `persistent` | copying and removing persistent instances |
+//! | `link` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
+//! | `check` | verifying that consumers get the same instances on both sides |
+//! | `new_names` | finding new names in a long list with few reads |
+//! | `pauses` | the delay between two comparisons |
+//! | `task` | the sync task and its records in the replicated state |
 //!
-//! "Here" and "ours" mean this cluster, "there" and "theirs" the other registry. A *copy* is an ephemeral instance that
-//! the follower has registered on one side for an application that is registered on the other. With *read-only copies*, the
-//! other registry is another site of ours, and nothing is written there.
+//! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *copy* is an
+//! ephemeral instance that the sync worker registers on one side for an application that is registered on the other. In
+//! *read-only* mode, the remote registry is another rnacos site and is never written to.
 //!
-//! This module reads no clock and does no I/O. The caller passes complete lists of both sides. Without a complete list
-//! there is nothing to decide, so a silent server never causes a removal.
+//! This module reads no clock and does no I/O. The caller passes complete lists of both sides. Nothing is decided
+//! without a complete list, so an unresponsive server never causes a removal.
 
 mod address;
 mod base;

@@ -1,26 +1,26 @@
-//! Finds new names in a sorted list of another server without reading all of it.
+//! Finds new names in a sorted remote list without reading the entire list.
 //!
-//! Every name that is known tells by its position how many new ones come before it. So it is enough to read the rows at a
-//! few positions: some 17 for one new name among 100,000.
+//! The position of a known name reveals how many new names precede it. So a binary search is sufficient: about 17 rows
+//! for one new name among 100,000.
 
 /// Maximum number of rows to read for each new name.
 const ROWS_MAX: usize = 40;
 
-/// A search. The caller reads the rows for which it asks.
+/// A search for new names. The caller fetches the rows that the search requests.
 #[derive(Debug)]
 pub struct NewNames<'a, K> {
     /// The names that are already known, sorted.
     known: &'a [&'a K],
-    /// Parts of the list that hold new names.
+    /// Ranges of the list that contain new names.
     parts: Vec<Part>,
     /// Number of rows that may still be read.
     rows_left: usize,
-    /// The end of the list is read first: servers that do not sort their lists add new names there.
+    /// The end of the list is read first, because servers that do not sort their lists append new names.
     is_at_end: bool,
     found: Vec<K>,
 }
 
-/// Rows of the list.
+/// A range of rows in the list.
 #[derive(Clone, Copy, Debug)]
 struct Part {
     from: usize,
@@ -33,7 +33,7 @@ struct Part {
 }
 
 impl<'a, K: Ord> NewNames<'a, K> {
-    /// A search in a list of `total` rows, which has all `known` names and some new ones.
+    /// Starts a search in a list of `total` rows that contains all `known` names and some new ones.
     pub fn new(known: &'a [&'a K], total: usize) -> NewNames<'a, K> {
         let new = total.saturating_sub(known.len());
         let part = Part {
@@ -51,7 +51,7 @@ impl<'a, K: Ord> NewNames<'a, K> {
         }
     }
 
-    /// The position of the next row to read, from 0; `None` if all new names are found.
+    /// Returns the zero-based position of the next row to read; `None` once all new names are found.
     pub fn position(&self) -> Option<usize> {
         let part = self.parts.last()?;
         Some(if self.is_at_end {
@@ -61,8 +61,8 @@ impl<'a, K: Ord> NewNames<'a, K> {
         })
     }
 
-    /// Takes the row at [`NewNames::position`]. Returns false if the search is in vain: the list is not sorted, or it has
-    /// changed meanwhile.
+    /// Processes the row at [`NewNames::position`]. Returns false if the search failed because the list is unsorted or
+    /// changed concurrently.
     pub fn read(&mut self, name: K) -> bool {
         let (Some(at), Some(part)) = (self.position(), self.parts.pop()) else {
             return false;
@@ -123,7 +123,7 @@ impl<'a, K: Ord> NewNames<'a, K> {
 mod tests {
     use super::*;
 
-    /// The new names that a search finds, and the number of rows that it reads. `None`: it was in vain.
+    /// Returns the new names found and the number of rows read; `None` if the search failed.
     fn search(known: &[u32], list: &[u32]) -> Option<(Vec<u32>, usize)> {
         let known: Vec<&u32> = known.iter().collect();
         let mut search = NewNames::new(&known, list.len());

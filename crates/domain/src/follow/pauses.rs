@@ -1,4 +1,4 @@
-//! How long the follower rests between two comparisons.
+//! The delay between two comparisons of the sync worker.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use std::time::Duration;
 /// comparison.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
-/// The pause after a comparison. Lists take longer the more there is, so it is `times` as long as both sides took to be
-/// listed, but at most `most`. The time for copying counts as a part of it: after a long copy, both sides are compared at
-/// once.
+/// Returns the pause after a comparison. Listing takes longer with more data, so the pause is `times` the time taken to
+/// list both sides, capped at `most`. Copying time counts towards the pause: after a long copy, the next comparison
+/// starts immediately.
 pub fn pause(listing: Duration, copying: Duration, times: u32, most: Duration) -> Duration {
     let pause = (listing * times).min(most);
     pause.saturating_sub(copying).max(PAUSE_MIN)

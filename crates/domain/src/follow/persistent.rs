@@ -1,5 +1,5 @@
-//! The persistent instances of a service. No side owns them, and they need no beats. Whether they exist is decided as for
-//! configs; what they are like, field by field.
+//! Sync of the persistent instances of a service. Neither side owns them, and they need no heartbeats. Their existence
+//! is synced like that of configs, and their settings are merged field by field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,23 +10,23 @@ use super::{Agreed, Note, ONLY_HERE, Registered, RemovalEffect, Side, Step, comp
 use crate::model::Endpoint;
 use crate::naming::Instance;
 
-/// Time for which an instance that was deregistered there may still be listed, ms.
+/// How long a remotely deregistered instance may still be listed, in milliseconds.
 const LISTED_MS: u64 = 5_000;
 
 #[derive(Clone, Debug, Default)]
 struct Pair {
     link: Link,
-    /// What the replicated state has. It is only stored when both sides were *seen* to be equal.
+    /// The sync record in the replicated state. It is stored only after both sides were *observed* to be equal.
     note: Option<Note>,
-    /// The health that was last listed there.
+    /// The health status that the remote registry last listed.
     healthy: Option<bool>,
-    /// When it was deregistered there, ms.
+    /// Time of the remote deregistration, in milliseconds.
     deregistered_ms: Option<u64>,
-    /// Whether a change was discarded since the note was stored. The next note records it.
+    /// Whether a change was discarded since the sync record was stored. The next record includes the conflict.
     has_conflict: bool,
 }
 
-/// What is known of the persistent instances of one service.
+/// Sync state of the persistent instances of one service.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PersistentPairs(BTreeMap<Endpoint, Pair>);
 
@@ -90,7 +90,7 @@ impl PersistentPairs {
 }
 
 impl Pair {
-    /// What to do if one side lacks the instance.
+    /// Decides what to do if the instance is missing on one side.
     fn step(&self, sides: Comparison<'_>, there: Option<&Registered>, here: Option<&Registered>) -> Step {
         let known = self.note.and_then(Note::agreed);
         let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
@@ -100,7 +100,7 @@ impl Pair {
         }
     }
 
-    /// Records a conflict if both sides differ from the note and from each other.
+    /// Records a conflict if both sides differ from the sync record and from each other.
     fn detect_conflict(&mut self, sides: Comparison<'_>, there: Option<&Instance>, here: Option<&Instance>) {
         let (theirs, ours, known) = (there.map(md5), here.map(md5), self.note.and_then(Note::agreed));
         let step = compare(theirs, ours, known, sides.rules.decides);
@@ -166,7 +166,7 @@ impl Pair {
             _ if rules.is_read_only => Arc::clone(&shown),
             (Some(base), ..) => base,
             (None, Some(note), _) => base_of(note, &shown, &there.instance),
-            // What an operator has set here since the import is a change here.
+            // An override that an operator set locally since the import counts as a local change.
             (None, None, Side::Theirs) => Arc::clone(&here.instance),
             (None, None, Side::Ours) => Arc::clone(&there.instance),
         });
@@ -178,7 +178,7 @@ impl Pair {
             false => here.healthy,
         };
         if healthy != here.healthy {
-            // If it cannot be stored, it is news again.
+            // If storing fails, the health status is treated as changed again.
             self.healthy = None;
         }
         if instance != shown || healthy != here.healthy {
@@ -204,7 +204,7 @@ impl Pair {
         }
     }
 
-    /// Registers the instance here. What an operator has set here before must not hide it.
+    /// Registers the instance locally. An earlier local override must not hide its values.
     fn store(&self, sides: Comparison<'_>, endpoint: &Endpoint, what: Registered, plan: &mut Plan) {
         plan.patch(
             endpoint,

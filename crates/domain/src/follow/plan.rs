@@ -1,4 +1,4 @@
-//! What a comparison of one service is given, and what it decides.
+//! Input and output types of the comparison of one service.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,135 +8,137 @@ use super::{Agreed, Note, Registered, RemovalEffect, Side};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, OverridePatch, Sides};
 
-/// Who has registered an instance there, by its mark.
+/// Who registered a remote instance, according to its marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Made {
-    /// It has no mark.
+    /// The instance has no marker.
     ByApplication,
-    /// It has the mark of this cluster. An edit in the console of Nacos also gives that to the next instance at its address.
+    /// The instance has the marker of this cluster. An edit in the Nacos console also passes the marker on to the next
+    /// instance at that address.
     ByUs,
-    /// The follower of another cluster.
+    /// The sync worker of another cluster registered the instance.
     ByAnother,
 }
 
-/// An ephemeral instance as the other registry lists it.
+/// An ephemeral instance as listed by the remote registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Listed {
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the mark of a copy.
+    /// Settings of the instance, without the copy marker.
     pub registered: Registered,
-    /// Who has registered it.
+    /// Who registered the instance.
     pub made: Made,
 }
 
-/// A service as the other registry lists it.
+/// A service as listed by the remote registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct There {
-    /// Its ephemeral instances. Nacos 2 lists an address twice if the application is connected by gRPC and its copy is
-    /// kept alive over HTTP.
+    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC and its copy
+    /// is kept alive over HTTP.
     pub ephemeral: Vec<Listed>,
-    /// Its persistent instances.
+    /// The persistent instances.
     pub persistent: BTreeMap<Endpoint, Registered>,
-    /// Number of the unbroken contact during which this was read, if there was one. Within one contact, the other registry
-    /// has not restarted.
+    /// ID of the uninterrupted session in which the service was read, if any. The remote registry does not restart
+    /// within a session.
     pub contact: Option<u64>,
 }
 
 impl There {
-    /// Whether it has no instances.
+    /// Whether the service has no instances.
     pub fn is_empty(&self) -> bool {
         self.ephemeral.is_empty() && self.persistent.is_empty()
     }
 }
 
-/// What holds for all services.
+/// Sync rules that apply to all services.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rules {
-    /// Nothing is written there.
+    /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
-    /// The side that wins if both have a persistent instance at the beginning.
+    /// The side that wins if a persistent instance initially exists on both.
     pub decides: Side,
-    /// The other registry keeps what operators edit apart from what is registered, as Nacos 2 and 3 do.
+    /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
-    /// This cluster does not check persistent instances, and takes their health from there.
+    /// Whether persistent instances take their health from the remote registry instead of local health checks.
     pub copies_health: bool,
 }
 
-/// Both sides of a service at one time.
+/// A snapshot of both sides of a service.
 #[derive(Clone, Copy, Debug)]
 pub struct Comparison<'a> {
-    /// Time of a steady clock, ms.
+    /// Monotonic time, in milliseconds.
     pub now_ms: u64,
-    /// The other registry.
+    /// The service in the remote registry.
     pub there: &'a There,
-    /// This cluster.
+    /// The service in this cluster.
     pub here: &'a Sides,
-    /// What holds for all services.
+    /// Sync rules that apply to all services.
     pub rules: Rules,
 }
 
-/// What is written there.
+/// The kind of remote instance that a write targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// The copy of an instance that is registered here.
+    /// The copy of a locally registered instance.
     Copy,
-    /// An instance that its application has registered there.
+    /// An instance that its application registered remotely.
     Application,
     /// A persistent instance.
     Persistent,
 }
 
-/// How it is written.
+/// The operation of a remote write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
-    /// As an application registers.
+    /// Registers the instance, as an application does.
     Register,
-    /// As an operator edits. This replaces the edit before it.
+    /// Edits the instance, as an operator does. Replaces the previous edit.
     Edit,
-    /// Takes the mark of a copy and the times of beats out of an operator's edit, and leaves the rest of it.
+    /// Removes the copy marker and the heartbeat settings from an operator's edit, and keeps the rest.
     Unmark,
-    /// As an application deregisters.
+    /// Deregisters the instance, as an application does.
     Deregister,
 }
 
-/// A request to the other registry.
+/// A write request to the remote registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Write {
-    /// How it is written.
+    /// The operation.
     pub verb: Verb,
-    /// What is written.
+    /// The kind of instance to write.
     pub target: Target,
-    /// Where the instance is.
+    /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the mark of a copy.
+    /// Settings of the instance, without the copy marker.
     pub registered: Registered,
 }
 
-/// What to do for a service, in the order of the fields. After a failure, the next comparisons plan the rest again.
+/// The sync actions for a service, executed in field order. After a failure, later comparisons plan the remaining
+/// actions again.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
-    /// What to remember or forget of instances, in the replicated state.
+    /// Sync records to store in or delete from the replicated state.
     pub notes: Vec<(Target, Endpoint, Option<Note>)>,
-    /// Persistent instances to register here.
+    /// Persistent instances to register locally.
     pub stored: Vec<(Endpoint, Registered)>,
-    /// Changes to make here as an operator.
+    /// Operator patches to apply locally.
     pub patches: Vec<(Endpoint, OverridePatch)>,
-    /// Copies here to register, or to remove at once.
+    /// Local copies to register, or to remove immediately.
     pub copies: Vec<(Endpoint, Option<Registered>)>,
-    /// Copies here to remove within the limits for removals.
+    /// Local copies to remove, subject to the removal limits.
     pub gone: Vec<(Endpoint, RemovalEffect)>,
-    /// Persistent instances to remove from this side within those limits.
+    /// Persistent instances to remove from the given side, subject to the removal limits.
     pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
-    /// Requests to the other registry.
+    /// Write requests to the remote registry.
     pub writes: Vec<Write>,
-    /// Copies there to forget after these requests.
+    /// Remote copies to stop tracking after the writes.
     pub ended: Vec<Endpoint>,
     /// Persistent instances that both sides have changed.
     pub conflicts: Vec<Endpoint>,
-    /// What cannot be copied, and why.
+    /// The reason why the service cannot be synced, if any.
     pub refusal: Option<&'static str>,
-    /// Number of instances that applications have registered there.
+    /// Number of instances that applications registered remotely.
     pub applications: usize,
 }
 
@@ -161,8 +163,8 @@ impl Plan {
         });
     }
 
-    /// Edits something that was just registered. Where edits are kept apart, this one has no metadata: they would hide
-    /// those of later registrations.
+    /// Edits an instance that was just registered. If the registry stores edits separately, the edit omits the
+    /// metadata, which would override that of later registrations.
     pub(super) fn edit(&mut self, rules: Rules, target: Target, endpoint: &Endpoint, what: &Registered) {
         let mut what = what.clone();
         if rules.keeps_edits {
@@ -171,7 +173,7 @@ impl Plan {
         self.write(Verb::Edit, target, endpoint, &what);
     }
 
-    /// Changes an instance here that readers would see as `shown`.
+    /// Plans patches that change a local instance from `shown`, as consumers would see it, to `wanted`.
     pub(super) fn patch(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
         if shown != wanted {
             let patches = changes(shown, wanted).into_iter();
@@ -181,7 +183,8 @@ impl Plan {
     }
 }
 
-/// Stands for weight, `enabled` and metadata. Notes contain it, so all versions must compute the same.
+/// Hashes the weight, `enabled` flag and metadata. The hash is stored in sync records, so it must be stable across
+/// versions.
 pub fn instance_md5<'a>(
     weight: f64,
     enabled: bool,
@@ -196,13 +199,14 @@ pub(super) fn md5(instance: &Instance) -> Md5 {
     instance_md5(instance.weight, instance.enabled, instance.metadata.iter())
 }
 
-/// The note for an instance that is like this on both sides.
+/// Returns the sync record for an instance that is identical on both sides.
 pub(super) fn agreed(instance: &Instance) -> Note {
     Note::followed(Agreed::on(md5(instance)), None)
 }
 
-/// The base for a merge when only a note is left of it, because another node has followed before. The side that has changed
-/// since wins. If both have, ours does, except that what is offline on either side stays so.
+/// Reconstructs the merge base from the sync record alone, after another node ran the sync. The side that changed since
+/// then wins. If both changed, the local side wins, except that an instance that is offline on either side stays
+/// offline.
 pub(super) fn base_of(note: Note, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
     match note {
         Note::Agreed { agreed, .. } if agreed.theirs == md5(there) => Arc::clone(there),

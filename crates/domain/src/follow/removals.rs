@@ -1,47 +1,47 @@
-//! When a removal on one side is carried out on the other.
+//! Decides when a removal on one side is propagated to the other.
 //!
-//! A server that restarts can list too little without any error. The more is missing at once, the less likely it was
-//! removed on purpose:
+//! A restarting server can return an incomplete list without any error. The more entries disappear together, the less
+//! likely it is that they were removed on purpose:
 //!
-//! | missing within a minute | what happens |
+//! | Missing within one minute | Action |
 //! |---|---|
-//! | up to a tenth, and no service becomes empty | it is removed at once |
-//! | more, or it empties a service | it is removed if it is still missing in a list 30 s later |
-//! | more than half | nothing, until an operator confirms it |
+//! | up to a tenth, and no service becomes empty | removed immediately |
+//! | more than a tenth, or a service becomes empty | removed if still missing from a list 30 s later |
+//! | more than half | kept until an operator confirms the removal |
 //!
-//! A single removal counts as neither a tenth nor half of a small registry. Copies of applications that seem to have moved
-//! do not count towards the half: at the end of a move, all that is left there goes.
+//! A single removal never counts as a tenth or a half of a small registry. Copies of applications that appear to have
+//! migrated do not count towards the half, because all remaining remote instances disappear at the end of a migration.
 //!
-//! An instance that the server has listed and then dropped during one unbroken contact was not lost in a restart. It is removed
-//! at once, unless more than ten go together and are more than half.
+//! An instance that the server listed and then dropped within one uninterrupted session was not lost in a restart. It
+//! is removed immediately, unless more than ten disappear together and make up more than half.
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Time for which something must be missing if its removal waits for another list, ms.
+/// How long an entry must stay missing before a deferred removal is applied, in milliseconds.
 const AGAIN_MS: u64 = 30_000;
-/// Time within which removals count together, ms.
+/// Window in which removals are counted together, in milliseconds.
 const TOGETHER_MS: u64 = 60_000;
-/// Number of witnessed removals of one comparison that never need an operator.
+/// Maximum number of observed removals per comparison that never require confirmation by an operator.
 const WITNESSED_MAX: usize = 10;
 
-/// What a removal means for readers.
+/// The effect of a removal on clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalEffect {
     /// Other configs or instances remain.
     LeavesOthers,
     /// A service is left without instances.
     EmptiesService,
-    /// At least as many instances have registered here as the service misses copies. The applications have probably
-    /// moved, and have another address here.
+    /// The number of new local instances is at least the number of missing copies of the service. The applications have
+    /// probably migrated and have different addresses now.
     Replaced,
-    /// The other registry has dropped it while it was running, so readers there do not get it either.
+    /// The remote registry dropped the instance while running, so its clients do not get the instance either.
     Witnessed,
 }
 
-/// What was missing and what was removed a moment ago, for one kind of things on one side.
+/// Tracks pending and recent removals for one kind of entry on one side.
 #[derive(Debug)]
 pub struct Removals<K> {
-    /// What waits, with the time of the first list without it, ms.
+    /// Pending removals, with the time of the first list that omitted the entry, in milliseconds.
     waiting: BTreeMap<K, u64>,
     /// Recent removals, oldest first.
     recent: VecDeque<Removed>,
@@ -52,18 +52,18 @@ pub struct Removals<K> {
 struct Removed {
     at_ms: u64,
     count: usize,
-    /// Those of them that were not replaced.
+    /// Number of removed entries that were not replaced.
     lost: usize,
 }
 
-/// The result of a comparison.
+/// The removal decisions of one comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judged<K> {
-    /// What is to be removed now.
+    /// Entries to remove now.
     pub remove: Vec<K>,
     /// Number of removals that wait for another list.
     pub waiting: usize,
-    /// Number of removals that wait for an operator.
+    /// Number of removals that require confirmation by an operator.
     pub asked: usize,
 }
 
@@ -77,16 +77,16 @@ impl<K> Default for Removals<K> {
 }
 
 impl<K: Ord + Clone> Removals<K> {
-    /// What waits for another list or for an operator.
+    /// Returns the entries whose removal waits for another list or for confirmation.
     pub fn waiting(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
     }
 
-    /// Judges what is missing. `kept` is the number of things that are still there. An operator may have confirmed removals:
-    /// then `confirmed` is the largest number that goes without any limit.
+    /// Decides which missing entries to remove. `kept` is the number of entries that still exist. If an operator has
+    /// confirmed removals, `confirmed` is the maximum number that bypasses the limits.
     ///
-    /// `confirmed` is `None` if no complete list was read since the last time. Then what waits for another list goes on
-    /// waiting, and `missing` must still have it.
+    /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
+    /// pending, and `missing` must still contain them.
     pub fn judge(
         &mut self,
         now_ms: u64,
@@ -183,7 +183,7 @@ mod tests {
             counts(&removals.judge(30_000, missing(0..1, EmptiesService), 99, Some(0))),
             (1, 0, 0)
         );
-        // It was there again in between.
+        // The entry reappeared in between.
         let mut removals = Removals::default();
         assert_eq!(
             counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
@@ -242,12 +242,12 @@ mod tests {
         let last = || missing(0..5, Replaced);
         assert_eq!(counts(&removals.judge(0, last(), 0, Some(0))), (0, 5, 0));
         assert_eq!(counts(&removals.judge(30_000, last(), 0, Some(0))), (5, 0, 0));
-        // What has no successors still needs an operator, and does not keep the others waiting.
+        // Entries without replacements still require confirmation, and do not delay the others.
         let mut removals = Removals::default();
         let both = || [last(), missing(5..8, LeavesOthers)].concat();
         assert_eq!(counts(&removals.judge(0, both(), 1, Some(0))), (0, 5, 3));
         assert_eq!(counts(&removals.judge(30_000, both(), 1, Some(0))), (5, 0, 3));
-        // One of many goes at once, as before.
+        // A single removal among many entries is still applied immediately.
         let mut removals = Removals::default();
         assert_eq!(
             counts(&removals.judge(0, missing(0..1, Replaced), 20, Some(0))),
@@ -273,12 +273,12 @@ mod tests {
                 (0, 0, 51)
             );
         }
-        // What is missing besides was not confirmed.
+        // The additional missing entry was not confirmed.
         let judged = removals.judge(3_600_001, missing(0..52, LeavesOthers), 48, Some(51));
         assert_eq!(counts(&judged), (0, 0, 52));
         let judged = removals.judge(3_600_002, missing(0..51, LeavesOthers), 49, Some(51));
         assert_eq!(counts(&judged), (51, 0, 0));
-        // Most of it came back by itself.
+        // Most entries reappeared without intervention.
         let mut removals = Removals::default();
         assert_eq!(
             counts(&removals.judge(0, missing(0..51, LeavesOthers), 49, Some(0))),

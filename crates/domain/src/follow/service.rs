@@ -1,4 +1,4 @@
-//! What the follower knows of one service, and the comparison of its two sides.
+//! The sync state of one service, and the comparison of its local and remote sides.
 
 use std::collections::BTreeSet;
 
@@ -9,26 +9,27 @@ use super::plan::{Comparison, Plan, Target};
 use super::{Note, Registered, RemovalEffect, Side};
 use crate::model::Endpoint;
 
-/// Why nothing is copied of a service.
+/// Reason reported for a service that is not synced because its instance types differ.
 const MIXED: &str =
     "the service has persistent instances in one registry and ephemeral instances in the other";
 
-/// What the follower knows of one service. Only its notes outlast a change of the leader.
+/// The sync state of one service. Only its sync records survive a leader change.
 #[derive(Clone, Debug, Default)]
 pub struct ServiceMemory {
     there: CopiesThere,
     here: CopiesHere,
     persistent: PersistentPairs,
-    /// The contact during which the service was last read.
+    /// The session in which the service was last read.
     contact: Option<u64>,
-    /// What was missing there when that contact began. A restart may have lost it.
+    /// Instances that were missing remotely when that session began. They may have been lost in a restart.
     doubted: BTreeSet<Endpoint>,
-    /// Whether a removal waits.
+    /// Whether a removal is pending.
     is_removing: bool,
 }
 
 impl ServiceMemory {
-    /// Compares both sides. The plan counts as tried: what does not show is planned again after a while.
+    /// Compares both sides. The returned plan is assumed to be attempted; actions that have no visible effect are
+    /// planned again after a delay.
     pub fn compare(&mut self, sides: Comparison<'_>) -> Plan {
         let (there, here) = (sides.there, sides.here);
         let mut plan = Plan::default();
@@ -52,7 +53,7 @@ impl ServiceMemory {
         plan
     }
 
-    /// Marks the removals that the other registry has made during one unbroken contact.
+    /// Marks the removals that the remote registry performed within one uninterrupted session.
     fn witness(&mut self, contact: Option<u64>, plan: &mut Plan) {
         let is_unbroken = contact.is_some() && std::mem::replace(&mut self.contact, contact) == contact;
         let copies = plan.gone.iter_mut().map(|(endpoint, effect)| (endpoint, effect));
@@ -66,7 +67,8 @@ impl ServiceMemory {
         }
     }
 
-    /// Takes over what the replicated state has of an instance: at the beginning, and after a note of a plan was stored.
+    /// Loads the sync record of an instance from the replicated state. Called on startup, and after a record from a
+    /// plan is stored.
     pub fn noted(&mut self, target: Target, endpoint: &Endpoint, note: Option<Note>) {
         match target {
             Target::Persistent => self.persistent.noted(endpoint, note),
@@ -74,17 +76,18 @@ impl ServiceMemory {
         }
     }
 
-    /// Records that a persistent instance was deregistered there. It is listed a little longer.
+    /// Records that a persistent instance was deregistered remotely. It stays listed for a short time.
     pub fn deregistered(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.persistent.deregistered(now_ms, endpoint);
     }
 
-    /// The copies there that need beats.
+    /// Returns the remote copies that need heartbeats.
     pub fn copies_there(&self) -> impl Iterator<Item = &Endpoint> {
         self.there.living()
     }
 
-    /// What a copy there is registered as. `None` if it has ended; `Some(None)` if it was not compared yet.
+    /// Returns the registered content of a remote copy: `None` if it was removed, `Some(None)` if it has not been
+    /// compared yet.
     pub fn copy_there(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
         self.there.content(endpoint)
     }
@@ -97,14 +100,14 @@ impl ServiceMemory {
             || self.persistent.is_unfinished()
     }
 
-    /// Whether it must also be read again, because a write is about to show.
+    /// Whether the remote service must also be read again, because a write is about to become visible.
     pub fn expects_news(&self, now_ms: u64) -> bool {
         self.there.expects_news(now_ms)
             || self.here.expects_news(now_ms)
             || self.persistent.expects_news(now_ms)
     }
 
-    /// Whether nothing would be lost without it, for a service that has no instances.
+    /// Whether this state can be dropped without loss, provided that the service has no instances.
     pub fn is_empty(&self) -> bool {
         !self.is_unfinished() && self.there.is_empty() && self.persistent.is_empty()
     }

@@ -1,54 +1,56 @@
-//! Which side of a pair has changed since both were equal.
+//! Three-way comparison: detects which side has changed since both were last in sync.
 //!
-//! Clocks are never compared: those of two registries differ, and an imported config has the time of its import.
-//! Instead, the MD5s of both sides are remembered whenever they are equal.
+//! Timestamps are never compared, because the clocks of two registries differ and an imported config carries the time
+//! of its import. Instead, the MD5s of both sides are recorded whenever the sides are in sync.
 
 use crate::model::Md5;
 
-/// Why a config or an instance is not copied; see [`Step::OnlyHere`].
+/// Reason reported for a config or instance that exists only locally; see [`Step::OnlyHere`].
 pub const ONLY_HERE: &str = "exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy";
 
 /// One of the two registries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Side {
-    /// The registry that is followed.
+    /// The remote registry.
     #[default]
     Theirs,
     /// This cluster.
     Ours,
 }
 
-/// The MD5s that both sides had when they were last equal: the base. They can differ from each other: a server may compute them
-/// from texts in another encoding.
+/// The sync base: the MD5s of both sides when they were last in sync. The two can differ, because a server may hash the
+/// content in another encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Agreed {
-    /// As the other registry lists it.
+    /// The MD5 listed by the remote registry.
     pub theirs: Md5,
-    /// As this cluster lists it.
+    /// The MD5 listed by this cluster.
     pub ours: Md5,
 }
 
-/// What to do about a config or a persistent instance.
+/// The sync action for a config or a persistent instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing: both sides are as they were when they were last equal.
+    /// Do nothing: neither side has changed since the last sync.
     Nothing,
-    /// Remember that both sides are equal.
+    /// Record that both sides are in sync.
     Agree(Agreed),
-    /// Forget it: it is gone on both sides.
+    /// Delete the sync record: the entry is gone on both sides.
     Forget,
-    /// Copy it to this side.
+    /// Copy the entry to the given side.
     CopyTo(Side),
-    /// Remove it from this side, within the limits for removals.
+    /// Remove the entry from the given side, subject to the removal limits.
     RemoveFrom(Side),
-    /// It exists only here, and was never copied from there. It stays, and operators are told.
+    /// The entry exists only locally and was never copied from the remote registry. It is kept and reported to
+    /// operators.
     OnlyHere,
-    /// Both sides have changed it. The content of this side is copied to the other one, whose content is kept in the
+    /// Both sides have changed the entry. The content of the given side overwrites the other, which is kept in the
     /// history of this cluster.
     Settle(Side),
 }
 
-/// Compares both sides; `None`: it does not exist there. `decides` wins if both have changed.
+/// Compares both sides. An MD5 of `None` means that the entry does not exist on that side. `decides` wins if both have
+/// changed.
 pub fn compare(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>, decides: Side) -> Step {
     let has_changed_there = theirs != agreed.map(|agreed| agreed.theirs);
     let has_changed_here = ours != agreed.map(|agreed| agreed.ours);
@@ -61,7 +63,7 @@ pub fn compare(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>, d
             (true, false) => Step::CopyTo(Side::Ours),
             _ => Step::CopyTo(Side::Theirs),
         },
-        // If one side has changed what the other has removed, the change wins: a removal can be repeated.
+        // If one side changed an entry that the other removed, the change wins, because a removal can be repeated.
         (Some(_), None) if has_changed_there => Step::CopyTo(Side::Ours),
         (Some(_), None) => Step::RemoveFrom(Side::Theirs),
         (None, Some(_)) if has_changed_here => Step::CopyTo(Side::Theirs),
@@ -69,7 +71,7 @@ pub fn compare(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>, d
     }
 }
 
-/// Whether a step discards a change: both sides have changed the content, or one has changed what the other has removed.
+/// Whether a step discards a change: both sides changed the content, or one changed an entry that the other removed.
 pub fn is_conflict(step: Step, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>) -> bool {
     match (step, agreed) {
         (Step::Settle(_), _) => true,
@@ -79,8 +81,8 @@ pub fn is_conflict(step: Step, theirs: Option<Md5>, ours: Option<Md5>, agreed: O
     }
 }
 
-/// Compares both sides when this one is a read-only copy: nothing is ever written there, and a change here is undone. What
-/// was never copied is not removed.
+/// Compares both sides when this cluster is a read-only mirror: the remote registry is never written to, and local
+/// changes are reverted. Entries that were never copied are not removed.
 pub fn mirror(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>) -> Step {
     match compare(theirs, ours, agreed, Side::Theirs) {
         Step::CopyTo(Side::Theirs) if theirs.is_some() => Step::Settle(Side::Theirs),
@@ -123,7 +125,7 @@ mod tests {
         assert_eq!(of(A, A, agreed(A, A)), Step::Nothing);
         assert_eq!(of(None, None, None), Step::Nothing);
         assert_eq!(of(None, None, agreed(A, A)), Step::Forget);
-        // A server that computes other MD5s of the same text.
+        // A server that computes a different MD5 for the same content.
         assert_eq!(of(B, A, agreed(B, A)), Step::Nothing);
         assert_eq!(of(C, A, agreed(B, A)), Step::CopyTo(Side::Ours));
     }
@@ -133,7 +135,7 @@ mod tests {
         for decides in [Side::Theirs, Side::Ours] {
             assert_eq!(compare(A, B, None, decides), Step::Settle(decides));
             assert_eq!(compare(A, B, agreed(C, C), decides), Step::Settle(decides));
-            // A change outweighs a removal on either side.
+            // A change wins over a removal on either side.
             assert_eq!(
                 compare(None, B, agreed(C, C), decides),
                 Step::CopyTo(Side::Theirs)

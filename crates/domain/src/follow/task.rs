@@ -1,85 +1,90 @@
-//! What the replicated state remembers, so that any node can go on following.
+//! The sync task and its records in the replicated state, which let any node resume the sync.
 
 use super::{Agreed, Registered, RegistryId, Side, Step, compare, mirror};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_login};
 
-/// Maximum length in bytes of each text of a task, and of a report.
+/// Maximum length in bytes of each string in a task, and of a report.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
 
-/// Another registry, and how it is followed.
+/// A sync task: the remote registry and the sync options.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Task {
-    /// The address of the registry; from feature level 4 on, those of several of its nodes with commas between them. Version 0.3 stored it with a login, so show [`Task::public_url`] instead.
+    /// The address of the registry. Since feature level 4, it may be a comma-separated list of node addresses. Version
+    /// 0.3 stored it with credentials, so display [`Task::public_url`] instead.
     pub url: Box<str>,
-    /// User there; empty for none.
+    /// Username for the remote registry; empty for none.
     pub user: Box<str>,
     /// Password of the user. Backups without secrets do not contain it.
     pub password: Box<str>,
     /// The side that wins if both have changed a config.
     pub decides: Side,
-    /// Only these namespaces, if there are any.
+    /// The namespaces to sync; empty for all.
     pub namespaces: Vec<NamespaceId>,
-    /// The other registry is another site of ours: its configs and persistent instances are copied to this one, where they
-    /// cannot be changed, and nothing is written there. Otherwise, applications are moving from there to here.
+    /// Whether this cluster mirrors another rnacos site: remote configs and persistent instances are copied and are
+    /// read-only locally, and the remote registry is never written to. Otherwise, applications are migrating from the
+    /// remote registry to this cluster.
     pub is_read_only: bool,
-    /// Configs that the other registry can decrypt are stored here as plain text. Needs feature level 4.
+    /// Whether configs that the remote registry can decrypt are stored locally as plain text. Requires feature level 4.
     pub decrypts: bool,
-    /// What the follower does.
+    /// The current phase of the task.
     pub phase: Phase,
-    /// How often an operator has confirmed the removals that wait.
+    /// Number of times an operator has confirmed pending removals.
     pub confirmed: u64,
-    /// The IDs under which earlier imports, exports and tasks have stored a base with this registry. Needs feature level 5.
+    /// The IDs under which earlier imports, exports and tasks stored a sync base for this registry. Requires feature
+    /// level 5.
     pub bases: Vec<RegistryId>,
 }
 
 impl Task {
-    /// Whether a namespace is followed.
+    /// Whether the task syncs a namespace.
     pub fn covers(&self, namespace: &NamespaceId) -> bool {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
-    /// Whether the follower starts from this note. Other notes are the base with another registry, or of other namespaces.
+    /// Whether the task uses this sync record as its base. Other records belong to another registry or to other
+    /// namespaces.
     pub fn uses(&self, about: &Followed, note: Note) -> bool {
         let registry = note.registry();
         registry == RegistryId::FOLLOWED
             || (self.bases.contains(&registry) && self.covers(&about.namespace_id()))
     }
 
-    /// The ID under which the notes of this task are kept when it ends.
+    /// The ID under which the sync records of this task are kept after it ends.
     pub fn registry_id(&self) -> RegistryId {
         let ids: Vec<_> = self.urls().map(RegistryId::of).collect();
         let known = ids.iter().find(|id| self.bases.contains(id));
         known.or(ids.first()).copied().unwrap_or_default()
     }
 
-    /// The address as it was typed, without secrets.
+    /// The address as entered, without secrets.
     pub fn public_url(&self) -> String {
         without_login(&self.url)
     }
 
-    /// The address with a scheme and without a login. Audit rows contain it, so all versions must compute the same.
+    /// The address with a scheme and without credentials. It is stored in audit rows, so it must be stable across
+    /// versions.
     pub fn address(&self) -> String {
         let (scheme, rest) = self.url.split_once("://").unwrap_or(("http", &self.url));
         let place = rest.rsplit_once('@').map_or(rest, |(_, place)| place);
         format!("{scheme}://{place}")
     }
 
-    /// The addresses of the nodes of the other registry.
+    /// The node addresses of the remote registry.
     pub fn urls(&self) -> impl Iterator<Item = &str> {
         self.url.split(',')
     }
 
-    /// Whether nodes of version 0.3 could not carry it out.
+    /// Whether the task requires feature level 4, which version 0.3 does not support.
     pub fn is_of_level_4(&self) -> bool {
         self.decrypts || self.url.contains(',')
     }
 
-    /// Whether the configs and persistent instances of a namespace can only be changed at the other registry.
+    /// Whether the configs and persistent instances of a namespace can be changed only in the remote registry.
     pub fn owns(&self, namespace: &NamespaceId) -> bool {
         self.is_read_only && self.covers(namespace)
     }
 
-    /// What to do about a config or a persistent instance; see [`compare`] and [`mirror`].
+    /// Returns the sync action for a config or a persistent instance; see [`compare`] and [`mirror`].
     pub fn step(&self, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>) -> Step {
         match self.is_read_only {
             true => mirror(theirs, ours, agreed),
@@ -87,11 +92,11 @@ impl Task {
         }
     }
 
-    /// Whether `next` may take the place of this task. With `can_move`, it may have another address: whoever proposes it has
-    /// made sure that the same registry answers there.
+    /// Checks that `next` may replace this task. With `can_move`, the address may differ: the proposer has verified
+    /// that it points to the same registry.
     ///
     /// # Errors
-    /// It is for another registry, which knows nothing of the copies that were made, or copies in another way.
+    /// `next` targets another registry, which does not have the existing copies, or uses a different sync mode.
     pub fn replaced_by(&self, next: &Task, can_move: bool) -> Result<(), FollowRefusal> {
         match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
             true => Ok(()),
@@ -101,7 +106,7 @@ impl Task {
 }
 
 impl std::fmt::Debug for Task {
-    /// Leaves out the password.
+    /// Omits the password.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Task")
             .field("url", &self.public_url())
@@ -111,22 +116,22 @@ impl std::fmt::Debug for Task {
     }
 }
 
-/// What the follower does.
+/// The phase of a sync task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Phase {
-    /// It keeps both sides equal.
+    /// Keeps both sides in sync.
     #[default]
     Running,
-    /// It only keeps the copies on the other side alive. After a restore, a cluster begins like this.
+    /// Only keeps the remote copies alive. A restored cluster starts in this phase.
     Paused,
-    /// It withdraws the copies, then forgets the task.
+    /// Removes the copies, then deletes the task.
     Ending,
-    /// It forgets the task without asking the other side.
+    /// Deletes the task without contacting the remote registry.
     Dropping,
 }
 
 impl Phase {
-    /// The word for it in answers.
+    /// Returns the name used in API responses.
     pub fn as_str(self) -> &'static str {
         match self {
             Phase::Running => "running",
@@ -136,24 +141,24 @@ impl Phase {
     }
 }
 
-/// How far the follower is, as JSON. The state stores it without interpreting it.
+/// The sync progress as JSON. It is opaque to the state machine.
 pub type Report = Box<str>;
 
-/// Something of which the follower remembers anything.
+/// The key of a sync record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Followed {
     /// A config.
     Config(ConfigKey),
     /// A persistent instance.
     Persistent(ServiceKey, Endpoint),
-    /// A copy on the other side.
+    /// A copy in the remote registry.
     Copy(ServiceKey, Endpoint),
-    /// A namespace. Needs feature level 5.
+    /// A namespace. Requires feature level 5.
     Namespace(NamespaceId),
 }
 
 impl Followed {
-    /// The namespace to which it belongs.
+    /// Returns the namespace of the entry.
     pub fn namespace_id(&self) -> NamespaceId {
         match self {
             Followed::Config(key) => key.namespace_id(),
@@ -163,24 +168,24 @@ impl Followed {
     }
 }
 
-/// What it remembers.
+/// A sync record: the replicated state that is kept for one synced entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
-    /// When both sides were equal.
+    /// The state when both sides were last in sync.
     Agreed {
         /// The MD5s of both sides.
         agreed: Agreed,
-        /// A content that has lost against that of the other side, until somebody has looked at it.
+        /// MD5 of the content that lost a conflict, kept until an operator has reviewed it.
         lost: Option<Md5>,
-        /// The other side. Any other than the followed one needs feature level 5.
+        /// The remote registry. Any registry other than that of the current task requires feature level 5.
         registry: RegistryId,
     },
-    /// A copy was made on the other side.
+    /// A copy was created in the remote registry.
     Made,
 }
 
 impl Note {
-    /// The note of the follower for sides that are equal.
+    /// Creates the record of the current sync task for an entry that is in sync.
     pub fn followed(agreed: Agreed, lost: Option<Md5>) -> Note {
         let registry = RegistryId::FOLLOWED;
         Note::Agreed {
@@ -190,7 +195,7 @@ impl Note {
         }
     }
 
-    /// The note for the base with a registry that is not followed.
+    /// Creates the sync base record for a registry that is not being synced.
     pub fn base(agreed: Agreed, registry: RegistryId) -> Note {
         Note::Agreed {
             agreed,
@@ -207,7 +212,7 @@ impl Note {
         }
     }
 
-    /// The registry that the note is about.
+    /// Returns the registry that the record refers to.
     pub fn registry(self) -> RegistryId {
         match self {
             Note::Agreed { registry, .. } => registry,
@@ -215,8 +220,8 @@ impl Note {
         }
     }
 
-    /// What to remember after `before`: a content that has lost stays until somebody has looked at it, whatever changes
-    /// later.
+    /// Returns the record that replaces `before`. A conflict stays recorded across later changes until an operator has
+    /// reviewed it.
     #[must_use]
     pub fn after(self, before: Option<Note>) -> Note {
         match (self, before) {
@@ -231,32 +236,32 @@ impl Note {
     }
 }
 
-/// A change of all this.
+/// A change to the sync task or its records.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Edit {
-    /// Follows another registry, or changes how the same one is followed.
+    /// Starts a sync task, or updates the options of the current one.
     Begin(Task),
-    /// Changes what the follower does.
+    /// Sets the phase of the task.
     Turn(Phase),
-    /// An operator confirms the removals that wait.
+    /// Confirms the pending removals on behalf of an operator.
     Confirm,
-    /// Remembers or forgets something, at most as many as a naming command may have.
+    /// Stores or deletes sync records. The size limit is that of a naming command.
     Note(Vec<(Followed, Option<Note>)>),
-    /// Registers, changes or removes copies on this side, at most as many.
+    /// Registers, updates or removes local copies. The size limit is that of a naming command.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
-    /// Tells how far the follower is.
+    /// Reports the sync progress.
     Report(Report),
-    /// Forgets the task. No copies may be left, and below feature level 5 no notes.
+    /// Deletes the task. No copies may remain, and below feature level 5 no sync records either.
     End,
 }
 
 impl Edit {
-    /// Whether nodes of version 0.3 could not carry it out.
+    /// Whether the change requires feature level 4, which version 0.3 does not support.
     pub fn is_of_level_4(&self) -> bool {
         matches!(self, Edit::Begin(task) if task.is_of_level_4())
     }
 
-    /// Whether it concerns the sync base, which nodes of version 0.4 do not know.
+    /// Whether the change affects the sync base, which version 0.4 does not support.
     pub fn is_of_level_5(&self) -> bool {
         let is_base = |(about, note): &(Followed, Option<Note>)| {
             matches!(about, Followed::Namespace(_))
@@ -270,16 +275,16 @@ impl Edit {
     }
 }
 
-/// Why such a change was refused.
+/// The reason why a change to the sync task was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum FollowRefusal {
-    /// Another registry is followed.
+    /// Another registry is being synced.
     #[error("this cluster is already syncing with another registry; finish that sync first")]
     Busy,
     /// There is no task.
     #[error("this cluster is not syncing with another registry")]
     Nothing,
-    /// Copies or notes are left.
+    /// Copies or sync records remain.
     #[error("the sync state has not been fully cleaned up yet")]
     NotEmpty,
 }

@@ -1,4 +1,4 @@
-//! Tasks and notes, and single cases of a service that the simulation does not have.
+//! Tests of tasks, sync records and service edge cases that the simulation does not cover.
 
 mod simulation;
 

@@ -3,8 +3,8 @@
 /// Declares the enum, the list of its values and their names together.
 macro_rules! actions {
     ($($action:ident: $name:literal,)*) => {
-        /// What a row of the audit log says was done. [`StoredKind::actions`](super::StoredKind::actions) names those of
-        /// each kind.
+        /// The action recorded in an audit log row. [`StoredKind::actions`](super::StoredKind::actions) lists the
+        /// actions of each kind.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Action {
             $(#[doc = concat!("`", $name, "`")] $action,)*
@@ -14,7 +14,7 @@ macro_rules! actions {
             /// All actions.
             pub const ALL: &[Action] = &[$(Action::$action,)*];
 
-            /// The name in rows. It is stored, so it never changes.
+            /// Returns the name used in audit rows. It is persisted, so it must never change.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Action::$action => $name,)*

@@ -1,4 +1,4 @@
-//! What the commands that copy a namespace do with each kind: they copy it, or they name it in their report.
+//! Defines how commands that copy a namespace handle each kind: they either copy it or report it as skipped.
 
 use super::StoredKind::{
     self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
@@ -6,7 +6,7 @@ use super::StoredKind::{
     Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
-/// Something that copies what a namespace has.
+/// An operation that copies the contents of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Copier {
     /// `rnacos import`, and the import of the console: from another registry.
@@ -15,7 +15,7 @@ pub enum Copier {
     Export,
     /// `rnacos config promote`: to another namespace.
     Promote,
-    /// The clone of chosen configs: to another namespace.
+    /// Cloning of selected configs: to another namespace.
     Clone,
     /// `rnacos follow`: from and to a running registry.
     Follow,
@@ -31,7 +31,7 @@ impl Copier {
         Copier::Follow,
     ];
 
-    /// The name of its command.
+    /// Returns the command name.
     pub fn name(self) -> &'static str {
         match self {
             Copier::Import => "import",
@@ -42,7 +42,7 @@ impl Copier {
         }
     }
 
-    /// The kinds of a namespace that it does not copy, each with the reason.
+    /// Returns the namespaced kinds that this operation skips, each with the reason.
     pub fn named(self) -> impl Iterator<Item = (StoredKind, &'static str)> {
         StoredKind::ALL
             .iter()
@@ -52,41 +52,44 @@ impl Copier {
             })
     }
 
-    /// The kinds that belong to no namespace and that it leaves behind. Its report names them once.
+    /// Returns the cluster-scoped kinds that this operation skips. Its report lists them once.
     pub fn left_with_cluster(self) -> impl Iterator<Item = StoredKind> {
         let all = StoredKind::ALL.iter().copied();
         all.filter(move |kind| kind.copying(self) == Copying::OfCluster)
     }
 }
 
-/// What a copier does with a kind.
+/// How a copy operation handles a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Copying {
-    /// It copies the kind. If one side cannot hold it or does not give it away, the report says so.
+    /// The kind is copied. If one side cannot store or expose it, the report says so.
     Copied,
-    /// It does not. If the namespace has any, the report names them with this reason.
+    /// The kind is skipped. If the namespace has objects of this kind, the report lists them with this reason.
     Named(&'static str),
-    /// It does not, because the kind belongs to no namespace. The report names all such kinds once.
+    /// The kind is skipped because it is cluster-scoped. The report lists all such kinds once.
     OfCluster,
-    /// The kind is the server's own bookkeeping. Nobody has stored it, so nobody can miss it.
+    /// The kind is internal server state. It is not user data, so it is neither copied nor reported.
     Internal,
 }
 
-/// What a thing refers to, and what becomes of the reference in another namespace.
+/// The references of an object, and how they are handled when it is copied to another namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reference {
-    /// Nothing.
+    /// The object has no references.
     None,
-    /// Things of this kind in its own namespace, by name. A copy refers to those of its new namespace as it is.
+    /// References by name to objects of this kind in the same namespace. In a copy, they resolve to the new namespace
+    /// without being rewritten.
     Beside(StoredKind),
-    /// A service, with the id of its namespace. A copier must replace the id if it is that of the source.
+    /// A reference to a service, including its namespace ID. A copier must replace the ID if it is that of the source
+    /// namespace.
     ServiceWithNamespace,
-    /// Namespaces, by id or pattern. It is never copied to another namespace, so the reference stays.
+    /// References to namespaces, by ID or pattern. The object is never copied to another namespace, so they stay
+    /// unchanged.
     Namespaces,
 }
 
 impl StoredKind {
-    /// What a copier does with it.
+    /// Returns how `copier` handles this kind.
     pub fn copying(self, copier: Copier) -> Copying {
         use Copier::{Clone, Export, Import, Promote};
         use Copying::{Copied, Internal, Named, OfCluster};
@@ -118,7 +121,7 @@ impl StoredKind {
         }
     }
 
-    /// What it refers to.
+    /// Returns the references that objects of this kind contain.
     pub fn reference(self) -> Reference {
         match self {
             McpServer => Reference::ServiceWithNamespace,

@@ -1,8 +1,8 @@
-//! Documents: small values in JSON that are read and replaced as a whole. Webhooks, syntax rules, quotas, limits of
-//! clients and the settings of namespaces are such.
+//! Documents: small JSON values that are read and replaced as a unit, such as webhooks, syntax rules, quotas, client
+//! limits and namespace settings.
 //!
-//! They share the table of the switches, each kind under its own prefix. Every node has all of them in memory. An empty
-//! value means that there is no document.
+//! Documents are stored in the switches table, each kind under its own prefix. Every node keeps all of them in memory.
+//! An empty value means that the document does not exist.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,15 +14,15 @@ use super::StoredKind;
 use crate::model::{Md5, NamespaceId};
 use crate::{namespace, overload, syntax};
 
-/// Prefix of the names of webhooks and of their positions.
+/// Name prefix of webhooks and their delivery positions.
 pub const WEBHOOK: &str = "webhook";
-/// Prefix of the names of syntax rules.
+/// Name prefix of syntax rules.
 pub const SYNTAX: &str = "syntax";
-/// Prefix of the names of the settings of namespaces.
+/// Name prefix of namespace settings.
 pub const NAMESPACE: &str = "namespace";
-/// Prefix of the names of quotas.
+/// Name prefix of quotas.
 pub const QUOTA: &str = "quota";
-/// Prefix of the names of limits of clients. Without the colon it would claim the switch `limitedUrlMap`.
+/// Name prefix of client limits. Without the colon, it would also match the switch `limitedUrlMap`.
 pub const LIMIT: &str = "limit:";
 
 /// Maximum number of webhooks.
@@ -32,7 +32,7 @@ pub const QUOTAS_MAX: usize = 20_000;
 
 /// A type that is stored as a document.
 pub trait Document: Serialize + DeserializeOwned {
-    /// What tells the documents of this type apart.
+    /// The key that identifies a document of this type.
     type Key;
 
     /// The name under which a document is stored. It begins with the prefix of its kind.
@@ -63,7 +63,8 @@ impl Document for overload::Limit {
     }
 }
 
-/// A stored document that is not what its type expects. The error never quotes the value, which may hold a secret.
+/// A stored document that cannot be deserialized as its type. The error never quotes the value, which may contain a
+/// secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the stored value of {name} is invalid: set it again, or delete it")]
 pub struct Unreadable {
@@ -71,7 +72,7 @@ pub struct Unreadable {
     pub name: String,
 }
 
-/// A document as it was read. A write names it as its condition.
+/// A snapshot of a document. A write passes it as its compare-and-swap precondition.
 #[derive(Clone)]
 pub struct Seen {
     name: String,
@@ -84,12 +85,12 @@ impl Seen {
         &self.name
     }
 
-    /// Whether there is a document, readable or not.
+    /// Whether the document exists, even if it is invalid.
     pub fn exists(&self) -> bool {
         self.text.is_some()
     }
 
-    /// MD5 of the stored text, which is empty if there is no document.
+    /// MD5 of the stored JSON, or of the empty string if the document does not exist.
     pub fn md5(&self) -> Md5 {
         Md5::of(self.text.as_deref().unwrap_or_default().as_bytes())
     }
@@ -97,7 +98,7 @@ impl Seen {
     /// The value; `None` if there is no document.
     ///
     /// # Errors
-    /// The stored text is no such value.
+    /// The stored JSON is not a valid `T`.
     pub fn value<T: Document>(&self) -> Result<Option<T>, Unreadable> {
         let parsed = self.text.as_deref().map(serde_json::from_str).transpose();
         parsed.map_err(|_cause| Unreadable {
@@ -130,7 +131,7 @@ impl Documents {
         names.filter(move |name| StoredKind::of_switch(name) == kind)
     }
 
-    /// Takes over a row of the table of switches, unless it is a switch.
+    /// Caches a row of the switches table if it is a document rather than a switch.
     pub(crate) fn set(&mut self, name: &str, text: &str) {
         if text.is_empty() {
             self.0.remove(name);

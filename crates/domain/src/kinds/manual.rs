@@ -1,8 +1,8 @@
-//! The list of kinds as tables for the manual.
+//! Renders the stored kinds as Markdown tables for the manual.
 
 use super::{Copier, Copying, Covered, InBackups, Limit, Place, Secret, StoredKind, Writer};
 
-/// Where each kind is, who may change it, and what backups and copiers do with it.
+/// Renders a table of where each kind is stored, who may change it, and how backups and copy operations handle it.
 pub fn markdown() -> String {
     let mut text =
         "| kind | tables | changed by | in backups | secret | copied by |\n|---|---|---|---|---|---|\n"
@@ -33,7 +33,7 @@ pub fn markdown() -> String {
     text
 }
 
-/// What restricts the changes of each kind.
+/// Renders a table of the restrictions on changes to each kind.
 pub fn limits_markdown() -> String {
     let mut text = "| kind | approval rules hold | removable on a full disk | limit | at the limit |\n|---|---|---|---|---|\n".to_owned();
     for &kind in StoredKind::ALL {

@@ -1,7 +1,7 @@
-//! The list of everything that the cluster stores, and what each part of the program does with each kind.
+//! The catalog of all kinds of data that the cluster stores, and how each subsystem handles each kind.
 //!
-//! Backups, copiers, the audit log, webhooks and the full disk ask this list instead of knowing kinds themselves. Each
-//! question is a `match` without a default, so a new kind does not compile until it has all its answers.
+//! Backups, copy operations, the audit log, webhooks and disk-full handling query this catalog instead of hard-coding
+//! kinds. Each property is an exhaustive `match`, so a new kind does not compile until all its properties are defined.
 
 mod action;
 mod copying;
@@ -21,10 +21,10 @@ pub use subject::Subject;
 use crate::access;
 use crate::ai::{agent, mcp, resource};
 
-/// Declares the enum and the list of its values together, so that the list cannot lack one.
+/// Declares the enum and the list of its values together, so that the list is always complete.
 macro_rules! kinds {
     ($($(#[$comment:meta])* $kind:ident: $name:literal,)*) => {
-        /// A kind of stored thing.
+        /// A kind of stored object.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "camelCase")]
         pub enum StoredKind {
@@ -35,7 +35,7 @@ macro_rules! kinds {
             /// All kinds.
             pub const ALL: &[StoredKind] = &[$(StoredKind::$kind,)*];
 
-            /// The name for people, in the plural.
+            /// Returns the plural display name.
             pub fn name(self) -> &'static str {
                 match self {
                     $(StoredKind::$kind => $name,)*
@@ -48,13 +48,13 @@ macro_rules! kinds {
 kinds! {
     /// The members of the cluster and its feature level.
     Membership: "members and feature level",
-    /// What the nodes have proposed lately, so that no command is applied twice.
+    /// Recent proposals of each node, used to deduplicate commands.
     Session: "node sessions",
-    /// A namespace besides the default one.
+    /// A namespace other than the default one.
     Namespace: "namespaces",
-    /// The formal version of a config.
+    /// The stable version of a config.
     Config: "configs",
-    /// A version of a config that only some clients get.
+    /// A gray version of a config, served only to some clients.
     Variant: "gray versions",
     /// The earlier versions of a config.
     History: "config history",
@@ -66,19 +66,19 @@ kinds! {
     Prompt: "prompts",
     /// A skill with its versions.
     Skill: "skills",
-    /// What is set for a service and its clusters.
+    /// The settings of a service and its clusters.
     Service: "service settings",
     /// A persistent instance.
     Instance: "persistent instances",
-    /// What an operator has set for an instance, such as its weight.
+    /// Operator overrides for an instance, such as its weight.
     Override: "instance settings",
-    /// A proposal with its texts.
+    /// A proposal with its contents.
     Proposal: "proposals",
-    /// A rule that asks for approvals.
+    /// A rule that requires approvals.
     ApprovalRule: "approval rules",
-    /// What a namespace does with syntax errors.
+    /// How a namespace handles syntax errors.
     SyntaxRule: "syntax rules",
-    /// The colour of a namespace, and the keys that may differ from other stages.
+    /// The color of a namespace, and the keys that may differ from other environments.
     NamespaceSetting: "namespace settings",
     /// The quota of a namespace or group.
     Quota: "quotas",
@@ -86,9 +86,9 @@ kinds! {
     Switch: "switches",
     /// A webhook and its position in the audit log.
     Webhook: "webhooks",
-    /// A limit of the requests or connections of some clients.
+    /// A limit on the requests or connections of matching clients.
     ClientLimit: "client limits",
-    /// A user, with a password or an account of the company.
+    /// A user with a password or an external account.
     User: "users",
     /// A role of a user.
     Role: "roles",
@@ -96,7 +96,7 @@ kinds! {
     Permission: "permissions",
     /// An API token.
     Token: "API tokens",
-    /// Whether logins are required, and whether there is a first administrator.
+    /// Whether authentication is required, and whether the initial administrator exists.
     LoginSetting: "login settings",
     /// The secrets that sign login tokens.
     SigningSecret: "token signing secrets",
@@ -104,25 +104,25 @@ kinds! {
     Audit: "audit log entries",
     /// A distributed lock.
     Lock: "locks",
-    /// The registry that the cluster follows, what is remembered of it, and copies of its instances.
+    /// The sync task, its sync records, and the copies of remote instances.
     Follow: "synced registries",
 }
 
-/// Where the rows of a kind are.
+/// Where the rows of a kind are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// In these tables, unless another kind claims a row by its prefix.
     Tables(&'static [Table]),
-    /// In these tables, under the keys that begin with this text.
+    /// In these tables, under keys with this prefix.
     Prefix(&'static [Table], &'static str),
-    /// Among the configs, in these groups. Only the first group has exactly one config for each thing.
+    /// As configs in these groups. Only the first group has exactly one config per object.
     Groups(&'static [&'static str]),
 }
 
-/// Who may change things of a kind while logins are required.
+/// Who may change objects of a kind when authentication is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Writer {
-    /// Whoever has a permission of this type for the thing.
+    /// Any user with a permission of this type for the object.
     Permitted(access::Kind),
     /// Administrators.
     Administrator,
@@ -133,26 +133,26 @@ pub enum Writer {
 /// The backups that contain a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InBackups {
-    /// All of them.
+    /// All backups.
     All,
-    /// Those with users: the kind is personal data.
+    /// Only backups that include users, because the kind is personal data.
     WithUsers,
-    /// None: the kind has a meaning only in the cluster that wrote it.
+    /// No backups, because the kind is meaningful only in the cluster that wrote it.
     None,
 }
 
-/// What a backup for others must leave out of a kind.
+/// The part of a kind that a backup without secrets must omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Secret {
-    /// Nothing. What people write into contents and metadata does not count.
+    /// Nothing. Secrets that users put into config content or metadata are not considered.
     None,
-    /// This part of its rows.
+    /// The named part of each row.
     Part(&'static str),
-    /// All its rows.
+    /// All rows.
     Whole,
 }
 
-/// The kind of message under which webhooks are told of changes.
+/// The topic under which webhooks are notified of changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topic {
     /// `config`
@@ -163,31 +163,31 @@ pub enum Topic {
     Administration,
 }
 
-/// Whether approval rules hold for a kind.
+/// Whether approval rules apply to a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Covered {
-    /// Yes.
+    /// Approval rules apply.
     Yes,
-    /// Only rules that name its group: programs write it by themselves.
+    /// Only rules that explicitly name the group apply, because applications write this kind automatically.
     IfNamed,
-    /// No.
+    /// Approval rules do not apply.
     No,
 }
 
-/// How many things of a kind there can be.
+/// The limit on the number of objects of a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
-    /// As many as the disk holds.
+    /// Limited only by disk space.
     Disk,
-    /// The program decides the number, as this text says. No request can raise it.
+    /// The number is fixed by the server, as the string describes. No request can increase it.
     Fixed(&'static str),
-    /// Requests are refused beyond a number.
+    /// Requests that exceed a maximum count are rejected.
     Count {
-        /// The number.
+        /// The maximum count.
         max: usize,
         /// What is counted, such as `versions of one prompt`.
         of: &'static str,
-        /// What to do at the limit.
+        /// Advice for the user when the limit is reached.
         way_out: &'static str,
     },
 }
@@ -199,7 +199,7 @@ use StoredKind::{
 };
 
 impl StoredKind {
-    /// Where its rows are.
+    /// Returns where the rows of this kind are stored.
     pub fn place(self) -> Place {
         use Place::{Groups, Prefix, Tables};
         use tables as t;
@@ -237,7 +237,7 @@ impl StoredKind {
         }
     }
 
-    /// Whether it belongs to a namespace. Otherwise it belongs to the whole cluster.
+    /// Whether this kind is namespaced rather than cluster-scoped.
     pub fn is_in_namespace(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
@@ -247,7 +247,8 @@ impl StoredKind {
         }
     }
 
-    /// Who may change it. For a proposal: who may publish it. The colour of a namespace needs an administrator.
+    /// Returns who may change this kind; for a proposal, who may publish it. Changing the color of a namespace requires
+    /// an administrator.
     pub fn writer(self) -> Writer {
         match self {
             Config | Variant | Proposal | NamespaceSetting => Writer::Permitted(access::Kind::Config),
@@ -260,7 +261,7 @@ impl StoredKind {
         }
     }
 
-    /// The actions under which the audit log records its changes.
+    /// Returns the audit log actions that record changes to this kind.
     pub fn actions(self) -> &'static [Action] {
         use Action as A;
         match self {
@@ -310,12 +311,12 @@ impl StoredKind {
                 A::FollowFinish,
             ],
             Audit => &[A::AuditLost],
-            // The server or applications write these in their normal work.
+            // The server or applications write these during normal operation.
             Membership | Session | History | Instance | SigningSecret | Lock => &[],
         }
     }
 
-    /// The kind of message under which webhooks are told of its changes; `None` if the audit log has none.
+    /// Returns the webhook topic for changes to this kind; `None` if they are not audited.
     pub fn topic(self) -> Option<Topic> {
         match self {
             Config | Variant | McpServer | Agent => Some(Topic::Config),
@@ -327,7 +328,7 @@ impl StoredKind {
         }
     }
 
-    /// The backups that contain it.
+    /// Returns which backups contain this kind.
     pub fn in_backups(self) -> InBackups {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
@@ -338,14 +339,14 @@ impl StoredKind {
         }
     }
 
-    /// What a backup for others leaves out of it.
+    /// Returns the part of this kind that a backup without secrets omits.
     pub fn secret(self) -> Secret {
         match self {
-            // A restored copy would accept the tokens of the original. The address of a chat contains its token.
+            // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
             Token | SigningSecret | Webhook => Secret::Whole,
             User => Secret::Part("password hash"),
             Follow => Secret::Part("password"),
-            // Version 0.3 wrote it into the reasons of changes.
+            // Version 0.3 wrote the credentials into change reasons.
             History | Audit => Secret::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
@@ -353,7 +354,8 @@ impl StoredKind {
         }
     }
 
-    /// Whether approval rules hold for it. For a namespace that means deleting it, for a rule lowering it.
+    /// Whether approval rules apply to this kind. For a namespace they apply to deleting it, and for a rule to relaxing
+    /// it.
     pub fn covered(self) -> Covered {
         match self {
             Namespace | Config | Variant | ApprovalRule => Covered::Yes,
@@ -364,19 +366,20 @@ impl StoredKind {
         }
     }
 
-    /// Whether it can be removed while the disk is nearly full. That frees space, or stops whoever fills the disk.
+    /// Whether objects of this kind can be deleted while the disk is nearly full, to free space or to stop the client
+    /// that is filling it.
     pub fn is_removable_on_full_disk(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
             | Instance | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token
             | Audit | Lock | Follow => true,
-            // These are small, and only ever replaced.
+            // These are small and are only ever replaced.
             Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
             | LoginSetting | SigningSecret => false,
         }
     }
 
-    /// How many of it there can be.
+    /// Returns the limit on the number of objects of this kind.
     pub fn limit(self) -> Limit {
         let count = |max, of, way_out| Limit::Count { max, of, way_out };
         match self {
@@ -438,8 +441,8 @@ impl StoredKind {
         }
     }
 
-    /// The kind of a row; `None` for a table that this version does not know. Rows of MCP servers and agents count as
-    /// configs here, see [`StoredKind::of_group`].
+    /// Returns the kind of a row; `None` for a table unknown to this version. Rows of MCP servers and agents are
+    /// reported as configs; see [`StoredKind::of_group`].
     pub fn of_row(table: Table, key: &[u8]) -> Option<StoredKind> {
         let mut owner = None;
         for &kind in StoredKind::ALL {
@@ -456,7 +459,7 @@ impl StoredKind {
         owner
     }
 
-    /// The kind of what is stored among the switches under this name.
+    /// Returns the kind of the row with this name in the switches table.
     pub fn of_switch(name: &str) -> StoredKind {
         StoredKind::of_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
     }

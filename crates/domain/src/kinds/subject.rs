@@ -1,21 +1,21 @@
-//! Reads from a row of the audit log which thing was changed.
+//! Determines from an audit log row which object was changed.
 
 use super::{Action, StoredKind, document};
 use crate::model::NamespaceId;
 
-/// The thing that a row of the audit log is about.
+/// The object that an audit log row refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Subject<'a> {
-    /// Its kind. Variants, MCP servers and agents count as configs.
+    /// The kind of the object. Gray versions, MCP servers and agents count as configs.
     pub kind: StoredKind,
-    /// The namespace that the row names; `public` for the default one. That of a permission may contain `*`.
+    /// The namespace in the row; `public` for the default one. For a permission, it may contain `*`.
     pub namespace: Option<&'a str>,
-    /// Group and name, if it is a config or a service, or a proposal for configs.
+    /// The group and name, for a config, a service, or a proposal that changes configs.
     pub item: Option<(&'a str, &'a str)>,
 }
 
 impl<'a> Subject<'a> {
-    /// The subject of a row with this action and target.
+    /// Parses the subject from the action and target of a row.
     pub fn of(action: Action, target: &'a str) -> Subject<'a> {
         use StoredKind as K;
         let mut kinds = K::ALL.iter().copied();
@@ -40,7 +40,7 @@ impl<'a> Subject<'a> {
             | K::Override
             | K::Prompt
             | K::Skill => resource(kind).unwrap_or(within(None)),
-            // One for rules names their namespace instead of a config.
+            // A proposal that changes rules has their namespace as its target instead of a config.
             K::Proposal => {
                 let namespace = target.rsplit_once(" proposal ").map(|(namespace, _)| namespace);
                 resource(kind).unwrap_or(within(namespace))
@@ -49,7 +49,7 @@ impl<'a> Subject<'a> {
             K::SyntaxRule | K::NamespaceSetting | K::Quota => {
                 within(document::namespace_in(target.split('=').next().unwrap_or(target)))
             }
-            // The target is a role, a pattern of resources, and actions.
+            // The target consists of a role, a resource pattern and actions.
             K::Permission => {
                 let pattern = target.rsplit(' ').nth(1);
                 within(pattern.and_then(|pattern| Some(pattern.split_once(':')?.0)))
@@ -72,12 +72,12 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// The subject of a text that begins with `namespace:group:type/name`.
+    /// Parses the subject from a string that starts with `namespace:group:type/name`.
     pub fn of_resource(kind: StoredKind, text: &'a str) -> Option<Subject<'a>> {
         let (namespace, rest) = text.split_once(':')?;
         let (front, name) = rest.split_once('/')?;
         let (group, resource_type) = front.rsplit_once(':')?;
-        // What follows a blank describes the change.
+        // The text after the first space describes the change.
         let name = name.split(' ').next().unwrap_or(name);
         Some(Subject {
             kind,

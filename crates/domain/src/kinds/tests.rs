@@ -1,4 +1,4 @@
-//! The answers of the list agree with each other.
+//! Checks that the properties in the catalog of kinds are consistent.
 
 use storage::Table;
 

@@ -23,16 +23,16 @@ pub const NAME_BYTES_MAX: usize = 1_024;
 /// Kind of a lock. It determines what happens when the holder acquires the lock again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// The lock of Nacos 3.0: acquiring it again is refused, and any client that knows its name can release it.
+    /// The lock of Nacos 3.0: acquiring it again is rejected, and any client that knows its name can release it.
     Plain,
-    /// The holder acquires it once more and must release it as often.
+    /// The holder can acquire the lock again, and must release it as many times.
     Reentrant,
-    /// Acquiring it again is refused.
+    /// Acquiring the lock again is rejected.
     NonReentrant,
 }
 
 impl Edit {
-    /// The lock that a client's edit concerns; `None` for the end of leases, which concerns several.
+    /// The lock that a client's edit affects; `None` for lease expiry, which affects several.
     pub fn lock(&self) -> Option<&LockKey> {
         match self {
             Edit::Acquire { lock, .. }
@@ -45,7 +45,7 @@ impl Edit {
 }
 
 impl Kind {
-    /// The name in the protocol of Nacos.
+    /// The name in the Nacos protocol.
     pub fn as_str(self) -> &'static str {
         match self {
             Kind::Plain => "NACOS_LOCK",
@@ -54,7 +54,7 @@ impl Kind {
         }
     }
 
-    /// The kind with this name in the protocol.
+    /// Parses the name used in the Nacos protocol.
     pub fn parse(text: &str) -> Option<Kind> {
         [Kind::Plain, Kind::Reentrant, Kind::NonReentrant]
             .into_iter()
@@ -82,7 +82,7 @@ impl fmt::Display for LockKey {
 pub struct Holder {
     /// Identifies the client. It stays the same when the client reconnects.
     pub owner: Box<str>,
-    /// The connection of its latest request.
+    /// The connection of the holder's latest request.
     pub connection: Box<str>,
     /// How many times the holder has acquired the lock.
     pub count: u32,
@@ -103,7 +103,7 @@ pub struct Waiter {
     pub connection: Box<str>,
     /// Maximum time to wait.
     pub wait_ms: u64,
-    /// Log index of the entry by which the client began to wait.
+    /// Log index of the entry that enqueued the client.
     pub since: u64,
 }
 
@@ -114,7 +114,7 @@ pub struct Lock {
     pub holder: Option<Holder>,
     /// Waiting clients in order.
     pub waiters: Vec<Waiter>,
-    /// Log index of the entry since which the lock is offered to the first waiting client; 0 if it is not offered.
+    /// Log index of the entry that offered the lock to the first waiting client; 0 if it is not offered.
     pub offered: u64,
 }
 
@@ -138,7 +138,7 @@ pub enum Edit {
         asker: Asker,
         /// Duration of the lease, unless it is renewed.
         lease_ms: u64,
-        /// Maximum time to wait; 0 for not waiting.
+        /// Maximum time to wait; 0 to fail immediately.
         wait_ms: u64,
     },
     /// Releases the lock once.
@@ -154,7 +154,7 @@ pub enum Edit {
         lock: LockKey,
         /// The client.
         asker: Asker,
-        /// Duration of the lease from the renewal on.
+        /// Duration of the lease, counted from the renewal.
         lease_ms: u64,
     },
     /// Stops waiting.
@@ -181,7 +181,7 @@ pub enum LockAnswer {
     },
     /// The client waits for the lock.
     Waiting {
-        /// Number of clients before it.
+        /// Number of clients ahead of it in the queue.
         position: u32,
     },
     /// The lock was released once.
@@ -189,13 +189,13 @@ pub enum LockAnswer {
         /// How many times the client still holds it; 0 if it no longer does.
         count: u32,
     },
-    /// The edit was carried out.
+    /// The edit was applied.
     Done,
-    /// The edit was refused and nothing has changed.
+    /// The edit was rejected and nothing changed.
     Refused(LockRefusal),
 }
 
-/// Reason why an edit is refused.
+/// Reason why an edit is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum LockRefusal {
     /// Another client holds the lock or is the next to get it.

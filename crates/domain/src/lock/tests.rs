@@ -1,4 +1,4 @@
-//! Tests of the single rules, and of random sequences of edits.
+//! Tests of the individual rules, and of random sequences of edits.
 
 use super::*;
 
@@ -56,7 +56,7 @@ fn the_holder_goes_first_and_the_others_in_order() {
         acquire(&mut lock, kind, "b", 9, 10),
         LockAnswer::Held { count: 1, token: 10 }
     );
-    // A client whose wait has ended must ask again.
+    // A client whose wait has ended must send a new request.
     lock.leave("c", 11);
     assert_eq!(
         lock.renew(asker("c"), 1, 12),
@@ -112,8 +112,8 @@ fn whoever_knows_a_plain_lock_may_release_it() {
     );
 }
 
-/// Property: under any sequence of edits, tokens rise, a free lock with waiting clients is offered, and the first of
-/// them gets it.
+/// Property: under any sequence of edits, fencing tokens increase, a free lock with waiting clients is offered, and the
+/// first of them gets it.
 #[test]
 fn anything_in_any_order() {
     let mut random = 0x5eed_u64;

@@ -1,12 +1,13 @@
-//! Addresses of machines as clients write them.
+//! Host addresses in the notations that clients use.
 //!
-//! One IPv6 address has many spellings: Java writes all groups, Go the short form, and Spring Cloud Alibaba adds
-//! brackets. An address is stored and returned as it was given. These functions compare it, and join it with a port.
+//! An IPv6 address has many notations: Java writes all groups, Go the short form, and Spring Cloud Alibaba adds
+//! brackets. An address is stored and returned as it was given. These functions compare addresses, and join them with a
+//! port.
 
 use std::fmt::Display;
 use std::net::IpAddr;
 
-/// The IP address in any spelling, without its zone; `None` for a host name.
+/// Parses an IP address in any notation, ignoring its zone; `None` for a host name.
 pub fn ip(host: &str) -> Option<IpAddr> {
     let (ip, _zone) = parts(host);
     ip.parse().ok().map(|ip: IpAddr| ip.to_canonical())
@@ -19,13 +20,14 @@ fn parts(host: &str) -> (&str, Option<&str>) {
         .map_or((bare, None), |(ip, zone)| (ip, Some(zone)))
 }
 
-/// A host without the brackets of an IPv6 address.
+/// Strips the brackets from an IPv6 address.
 pub fn bare(host: &str) -> &str {
     let inside = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     inside.unwrap_or(host)
 }
 
-/// Whether two texts name the same IP address or host name. An address without a zone equals that with any zone.
+/// Whether two strings denote the same IP address or host name. An address without a zone equals the same address with
+/// any zone.
 pub fn same_host(one: &str, other: &str) -> bool {
     if one.eq_ignore_ascii_case(other) {
         return true;
@@ -37,12 +39,12 @@ pub fn same_host(one: &str, other: &str) -> bool {
     ip(one).is_some_and(|one| Some(one) == ip(other)) && zones.is_none_or(|(one, other)| one == other)
 }
 
-/// The usual spelling of an IP address; a host name stays as it is.
+/// The canonical form of an IP address; a host name is unchanged.
 pub fn usual(host: &str) -> String {
     ip(host).map_or_else(|| host.to_owned(), |ip| ip.to_string())
 }
 
-/// As [`same_host`], for two texts `host:port`.
+/// Like [`same_host`], for two `host:port` strings.
 pub fn same(one: &str, other: &str) -> bool {
     let ((one, port), (other, other_port)) = (split(one), split(other));
     port == other_port && same_host(one, other)

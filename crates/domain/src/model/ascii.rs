@@ -1,10 +1,10 @@
-//! Header values that are made once per write and sent with every read.
+//! Header values that are computed once per write and sent with every read.
 
 use std::fmt;
 use std::io::Write as _;
 use std::time::{Duration, SystemTime};
 
-/// The last second of the year 9999, since the epoch.
+/// The last second of the year 9999, as Unix time.
 const LAST_SECOND: i64 = 253_402_300_799;
 
 /// ASCII text of exactly `N` bytes, stored inline, so that a config needs no allocation for it.
@@ -13,7 +13,7 @@ struct Ascii<const N: usize>([u8; N]);
 
 impl<const N: usize> Ascii<N> {
     fn as_str(&self) -> &str {
-        // Only ASCII is ever stored, so the fallback to an empty text is never used.
+        // Only ASCII is ever stored, so the fallback to an empty string is never used.
         debug_assert!(self.0.is_ascii());
         std::str::from_utf8(&self.0).unwrap_or_default()
     }
@@ -62,8 +62,8 @@ impl fmt::Display for Md5Hex {
 pub struct HttpDate(Ascii<29>);
 
 impl HttpDate {
-    /// Converts a time in ms since the epoch, rounded down to seconds. Years outside of 1970..=9999 cannot be written and
-    /// are replaced by the nearest possible time.
+    /// Converts a Unix time in milliseconds, rounded down to seconds. Times outside the years 1970..=9999 are clamped
+    /// to that range.
     pub fn from_ms(ms: i64) -> HttpDate {
         let mut text = *b"Thu, 01 Jan 1970 00:00:00 GMT";
         let since_epoch = Duration::from_secs((ms / 1_000).clamp(0, LAST_SECOND).unsigned_abs());
@@ -73,12 +73,12 @@ impl HttpDate {
         HttpDate(Ascii(text))
     }
 
-    /// The text.
+    /// The formatted date.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }
 
-    /// The text as bytes for a header.
+    /// The formatted date as bytes for a header.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0.0
     }

@@ -1,14 +1,14 @@
-//! What a config has beside its name and its text.
+//! The metadata of a config, other than its name and content.
 
 use std::sync::{Arc, LazyLock};
 
 use super::ConfigType;
 
-/// The attributes of a version of a config. A copy of a config (clone, export, import, rollback, restore) copies this
-/// value as a whole.
+/// The attributes of a config version. Copying a config (clone, export, import, rollback, restore) copies this entire
+/// value.
 ///
-/// Code that writes it in another form (rows, commands, JSON, archives) names each field in a pattern without `..`. So
-/// a new field does not compile before every form has it.
+/// Code that converts it (rows, commands, JSON, archives) destructures every field without `..`. So a new field does
+/// not compile until every conversion handles it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attributes {
     /// `type`: format of the content.
@@ -17,7 +17,7 @@ pub struct Attributes {
     pub app_name: Box<str>,
     /// `configTags`, in the order given by the author.
     pub tags: Vec<Box<str>>,
-    /// `desc`; `None` if it was never given, like the following texts.
+    /// `desc`; `None` if it was never set, as for the following fields.
     pub description: Option<Box<str>>,
     /// `use`
     pub purpose: Option<Box<str>>,
@@ -25,12 +25,13 @@ pub struct Attributes {
     pub effect: Option<Box<str>>,
     /// `schema`
     pub schema: Option<Box<str>>,
-    /// `encryptedDataKey`: with it applications decrypt the content. The server does not interpret it; empty for none.
+    /// `encryptedDataKey`, which applications use to decrypt the content. The server does not interpret it; empty for
+    /// none.
     pub encrypted_data_key: Box<str>,
 }
 
 impl Attributes {
-    /// Shares the value. Most configs have only a type, and all of one type share an allocation.
+    /// Wraps the value in an `Arc`. Most configs have only a type, and those with the same type share one allocation.
     pub fn shared(self) -> Arc<Attributes> {
         static PLAIN: LazyLock<[Arc<Attributes>; ConfigType::ALL.len()]> = LazyLock::new(|| {
             ConfigType::ALL.map(|kind| {
@@ -51,7 +52,7 @@ impl Attributes {
         self.tags.join(",")
     }
 
-    /// The tags in such a list.
+    /// Parses a comma-separated list of tags.
     pub fn tags_of(list: &str) -> Vec<Box<str>> {
         list.split(',')
             .map(str::trim)

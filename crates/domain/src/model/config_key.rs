@@ -10,7 +10,7 @@ use super::NamespaceId;
 ///
 /// All three parts are in one allocation, which clones share, so hashing and comparing read contiguous memory. The
 /// parts are separated by a zero byte, which no valid name contains ([`super::validate`]). Keys are ordered by
-/// namespace, group and data id. This equals the order of [`ConfigKey::as_bytes`], which is the key of the config in
+/// namespace, group and Data ID. This equals the order of [`ConfigKey::as_bytes`], which is the key of the config in
 /// the state's tables.
 #[derive(Clone)]
 pub struct ConfigKey {
@@ -23,7 +23,7 @@ impl ConfigKey {
     /// Separates the parts.
     pub const SEPARATOR: char = '\0';
 
-    /// Joins the parts. They are not validated here; the state machine refuses names that are not valid.
+    /// Joins the parts. They are not validated here; the state machine rejects invalid names.
     pub fn new(namespace: &NamespaceId, group: &str, data_id: &str) -> ConfigKey {
         let namespace = namespace.as_str();
         let mut text = String::with_capacity(namespace.len() + group.len() + data_id.len() + 2);
@@ -41,7 +41,7 @@ impl ConfigKey {
         }
     }
 
-    /// Reverse of [`ConfigKey::as_bytes`]; `None` for bytes that are not a key.
+    /// Inverse of [`ConfigKey::as_bytes`]; `None` for bytes that are not a key.
     pub fn from_bytes(bytes: &[u8]) -> Option<ConfigKey> {
         let text = std::str::from_utf8(bytes).ok()?;
         let mut parts = text.split(ConfigKey::SEPARATOR);
@@ -58,7 +58,7 @@ impl ConfigKey {
         })
     }
 
-    /// Namespace id; empty for the default namespace.
+    /// Namespace ID; empty for the default namespace.
     pub fn namespace(&self) -> &str {
         &self.text[..self.group_at as usize - 1]
     }
@@ -68,7 +68,7 @@ impl ConfigKey {
         NamespaceId::new(self.namespace())
     }
 
-    /// Namespace id; `public` for the default namespace.
+    /// Namespace ID; `public` for the default namespace.
     pub fn public_namespace(&self) -> &str {
         match self.namespace() {
             "" => NamespaceId::PUBLIC,
@@ -81,7 +81,7 @@ impl ConfigKey {
         &self.text[self.group_at as usize..self.data_id_at as usize - 1]
     }
 
-    /// The data id.
+    /// The Data ID.
     pub fn data_id(&self) -> &str {
         &self.text[self.data_id_at as usize..]
     }

@@ -1,6 +1,6 @@
 //! The format of a config's content.
 
-/// Declared format of a content. It only affects editors and the `Config-Type` header.
+/// Declared format of a config's content. It only affects editors and the `Config-Type` header.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum ConfigType {
     /// `text`, also used for all unknown formats.
@@ -23,7 +23,7 @@ pub enum ConfigType {
 }
 
 impl ConfigType {
-    /// All of them.
+    /// All config types.
     pub const ALL: [ConfigType; 8] = [
         ConfigType::Text,
         ConfigType::Json,
@@ -44,7 +44,7 @@ impl ConfigType {
             .unwrap_or_default()
     }
 
-    /// The type of a file according to the extension of its name, guessed as in Nacos.
+    /// Infers the type from a file name extension, as Nacos does.
     pub fn of_file(name: &str) -> ConfigType {
         let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
         match ending.to_ascii_lowercase().as_str() {
@@ -58,7 +58,7 @@ impl ConfigType {
         }
     }
 
-    /// The name used in requests and answers.
+    /// The name used in requests and responses.
     pub fn as_str(self) -> &'static str {
         match self {
             ConfigType::Text => "text",

@@ -1,4 +1,4 @@
-//! Names in DNS: which texts it can hold, the names of addresses, and the namespaces that it shows.
+//! DNS names: label syntax, the names of IP addresses, and the namespaces exposed through DNS.
 
 use std::fmt;
 use std::io::Write as _;
@@ -10,21 +10,21 @@ use super::NamespaceId;
 pub const NAME_MAX: usize = 253;
 /// Maximum length of a label, the text between two dots.
 const LABEL_MAX: usize = 63;
-/// The label above the names of addresses, as in `10-0-0-7.addr`.
+/// The parent label of address names, as in `10-0-0-7.addr`.
 pub const ADDRESSES: &str = "addr";
 
-/// Whether a byte may stand in a label. DNS itself allows any, but resolvers of programs refuse the others.
+/// Whether a byte is allowed in a label. DNS itself allows any byte, but client resolvers reject the others.
 pub fn is_of_label(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
 }
 
-/// Whether a text consists of labels with dots between them. Its whole length is not checked.
+/// Whether a string consists of dot-separated labels. The total length is not checked.
 pub fn is_labels(text: &str) -> bool {
     let is_label = |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_of_label);
     text.split('.').all(is_label)
 }
 
-/// What stands before `.addr`; `None` if the name ends otherwise.
+/// The part before `.addr`; `None` if the name has another suffix.
 pub fn below_addresses(name: &str) -> Option<&str> {
     name.strip_suffix(ADDRESSES)?.strip_suffix('.')
 }
@@ -53,7 +53,7 @@ impl AddressLabel {
         AddressLabel { bytes, len }
     }
 
-    /// The address whose label this is.
+    /// Parses a label into its address.
     pub fn parse(label: &str) -> Option<IpAddr> {
         let address = match label.len() {
             32 => IpAddr::V6(Ipv6Addr::from_bits(u128::from_str_radix(label, 16).ok()?)),
@@ -63,11 +63,11 @@ impl AddressLabel {
                 IpAddr::V4(Ipv4Addr::new(next()?, next()?, next()?, next()?))
             }
         };
-        // Each address has one label: this refuses signs, leading zeros and further numbers.
+        // Each address has exactly one label: this rejects signs, leading zeros and extra numbers.
         (AddressLabel::of(address).as_bytes() == label.as_bytes()).then_some(address)
     }
 
-    /// Its text.
+    /// The label as bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.bytes[..self.len]
     }
@@ -76,14 +76,14 @@ impl AddressLabel {
 /// The namespaces whose services have names in DNS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Namespaces {
-    /// All, also those that are created later.
+    /// All namespaces, including those created later.
     All,
-    /// Only these.
+    /// Only the listed namespaces.
     Only(Vec<NamespaceId>),
 }
 
 impl Namespaces {
-    /// Whether a namespace is among them. The id of the default namespace is empty.
+    /// Whether a namespace is included. The ID of the default namespace is empty.
     pub fn contains(&self, id: &str) -> bool {
         match self {
             Namespaces::All => true,

@@ -18,7 +18,7 @@ pub struct Endpoint {
 static DEFAULT: LazyLock<Arc<str>> = LazyLock::new(|| Endpoint::DEFAULT_CLUSTER.into());
 
 impl Endpoint {
-    /// The cluster used when a client gives none.
+    /// The cluster used when a client specifies none.
     pub const DEFAULT_CLUSTER: &'static str = "DEFAULT";
 
     /// Creates an endpoint. A blank cluster name becomes the default one.
@@ -30,7 +30,7 @@ impl Endpoint {
         Endpoint::exact(ip.trim(), port, cluster)
     }
 
-    /// Creates an endpoint from exactly these texts.
+    /// Creates an endpoint from these strings, without applying defaults.
     pub fn exact(ip: &str, port: u16, cluster: &str) -> Endpoint {
         let cluster = match cluster {
             Endpoint::DEFAULT_CLUSTER => Arc::clone(&DEFAULT),

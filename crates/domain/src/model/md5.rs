@@ -6,7 +6,7 @@ use md5::Digest;
 
 use super::Md5Hex;
 
-/// MD5 of a content's UTF-8 bytes. SDKs compare it to detect changes; it gives no security.
+/// MD5 of the UTF-8 bytes of a config's content. SDKs compare it to detect changes; it provides no security.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Md5(pub [u8; 16]);
 
@@ -16,7 +16,7 @@ impl Md5 {
         Md5(md5::Md5::digest(content).into())
     }
 
-    /// Reads 32 hexadecimal digits in upper or lower case; `None` for any other text.
+    /// Parses 32 hexadecimal digits in upper or lower case; `None` for any other string.
     pub fn from_hex(text: &str) -> Option<Md5> {
         let digits = text.as_bytes();
         if digits.len() != 32 {

@@ -1,7 +1,7 @@
-//! Types used by all parts of the server: names, ids, small values, and the rules for them.
+//! Types used by all parts of the server: names, IDs, small values, and their validation rules.
 //!
 //! This module does no I/O, reads no clock and does not know the caller. Names are validated where a request enters the
-//! server ([`validate`]) and are passed on as types. The types themselves accept any text, so that a lookup of an
+//! server ([`validate`]) and are passed on as types. The types themselves accept any string, so that a lookup of an
 //! invalid name finds nothing instead of failing.
 
 pub mod address;

@@ -5,12 +5,12 @@ use std::hash::Hash;
 
 use super::{ConfigKey, NamespaceId, ServiceKey};
 
-/// A name of three parts. Clones share the text.
+/// A three-part name. Clones share the string.
 pub trait Named: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static {
     /// The namespace.
     fn namespace_id(&self) -> NamespaceId;
 
-    /// Namespace id; empty for the default namespace.
+    /// Namespace ID; empty for the default namespace.
     fn namespace(&self) -> &str;
 
     /// The group.
@@ -25,7 +25,7 @@ pub trait Named: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static
     /// The form used by fuzzy watches, where the default namespace is `public`.
     fn group_key(&self) -> String;
 
-    /// Reverse of [`Named::group_key`]; `None` if the text is not a name.
+    /// Inverse of [`Named::group_key`]; `None` if the string is not a valid key.
     fn from_group_key(text: &str) -> Option<Self>;
 }
 

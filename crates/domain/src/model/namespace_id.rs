@@ -1,13 +1,13 @@
-//! The id of a namespace.
+//! The ID of a namespace.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// Id of a namespace (*tenant* in the config API of Nacos 1 and 2).
+/// ID of a namespace (*tenant* in the config API of Nacos 1 and 2).
 ///
 /// Clients write the default namespace in several ways: missing, blank, `public` or `null`, in upper or lower case. All
-/// of these become the same id, whose text is empty. A client uses its own spelling as a key in its cache, so answers
-/// must repeat the spelling of the request instead of this id.
+/// of these map to the same ID, the empty string. A client uses its own spelling as a cache key, so responses must echo
+/// the spelling of the request instead of this ID.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NamespaceId(Arc<str>);
 
@@ -15,7 +15,7 @@ impl NamespaceId {
     /// The default namespace as written by Nacos 3, and by the naming API in all versions.
     pub const PUBLIC: &'static str = "public";
 
-    /// The namespace that a client means with this text.
+    /// Normalises a namespace ID sent by a client.
     pub fn new(text: &str) -> NamespaceId {
         let blank = text.trim().is_empty();
         let default =
@@ -28,12 +28,12 @@ impl NamespaceId {
         self.0.is_empty()
     }
 
-    /// The id; empty for the default namespace, as in Nacos 1 and 2.
+    /// The ID; empty for the default namespace, as in Nacos 1 and 2.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The id; `public` for the default namespace, as in Nacos 3.
+    /// The ID; `public` for the default namespace, as in Nacos 3.
     pub fn as_public_str(&self) -> &str {
         if self.is_default() {
             NamespaceId::PUBLIC

@@ -1,10 +1,10 @@
-//! Names that nothing new may have, although stored configs can have them.
+//! Names that are rejected for new objects, although stored configs may have them.
 //!
-//! `.` and `..` stand for folders. A file or URL that contains such a name leads somewhere else.
+//! `.` and `..` denote directories. A file path or URL that contains such a name resolves to a different location.
 
 use super::{ConfigKey, validate::Invalid};
 
-/// True if a name stands for a folder.
+/// Returns whether a name is `.` or `..`.
 pub fn is_folder(name: &str) -> bool {
     matches!(name, "." | "..")
 }
@@ -25,10 +25,10 @@ pub fn check(key: &ConfigKey) -> Result<(), Invalid> {
     }
 }
 
-/// Checks the name of a new variant.
+/// Checks the name of a new gray version.
 ///
 /// # Errors
-/// It stands for a folder, or contains white space or control characters.
+/// The name is `.` or `..`, or contains whitespace or control characters.
 pub fn check_gray(name: &str) -> Result<(), Invalid> {
     let is_right = !is_folder(name)
         && !name.contains(|character: char| character.is_whitespace() || character.is_control());

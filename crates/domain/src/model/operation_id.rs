@@ -1,8 +1,8 @@
-//! Ids of operations.
+//! Operation IDs.
 
 use raft::{Boot, Incarnation, NodeId};
 
-/// Identifies an operation for its proposer and for the state machine. Commands sent several times with the same id are
+/// Identifies an operation for its proposer and for the state machine. Commands sent several times with the same ID are
 /// applied once. Node, incarnation and boot together identify a *session*, which a node opens through the log at each
 /// start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -11,9 +11,9 @@ pub struct OperationId {
     pub node: NodeId,
     /// Incarnation of that node.
     pub incarnation: Incarnation,
-    /// Number of the start within the incarnation, as counted in the mark file.
+    /// Boot number within the incarnation, as counted in the mark file.
     pub boot: Boot,
-    /// Number of the command within the session, from 1; 0 identifies the session itself.
+    /// Sequence number of the command within the session, starting at 1; 0 identifies the session itself.
     pub counter: u64,
 }
 

@@ -1,21 +1,21 @@
-//! Pages of a list.
+//! Pagination of lists.
 
 /// The requested page of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageRequest {
-    /// Number of the page, from 1.
+    /// Page number, starting at 1.
     pub number: usize,
-    /// Maximum number of items per page, from 1.
+    /// Maximum number of items per page, at least 1.
     pub size: usize,
 }
 
 impl PageRequest {
-    /// `None` if either number is zero, which Nacos refuses.
+    /// `None` if either number is zero, which Nacos rejects.
     pub fn new(number: usize, size: usize) -> Option<PageRequest> {
         (number > 0 && size > 0).then_some(PageRequest { number, size })
     }
 
-    /// Position of the first item in the whole list, from 0.
+    /// Zero-based position of the page's first item in the full list.
     pub fn offset(&self) -> usize {
         self.number.saturating_sub(1).saturating_mul(self.size)
     }
@@ -28,7 +28,7 @@ impl PageRequest {
         }
     }
 
-    /// This page of a whole list.
+    /// Extracts this page from the full list.
     pub fn part_of<T>(self, all: Vec<T>) -> Page<T> {
         let total = all.len();
         let items = all.into_iter().skip(self.offset()).take(self.size);
@@ -39,18 +39,18 @@ impl PageRequest {
 /// A page of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page<T> {
-    /// Number of items in the whole list.
+    /// Number of items in the full list.
     pub total: usize,
-    /// Number of the page as requested, even if it is beyond the last one.
+    /// The requested page number, even if it is beyond the last page.
     pub number: usize,
-    /// Number of pages in the whole list; 0 if the list is empty.
+    /// Number of pages in the full list; 0 if the list is empty.
     pub available: usize,
     /// The items of this page.
     pub items: Vec<T>,
 }
 
 impl<T> Page<T> {
-    /// Makes the page for a request.
+    /// Creates the page for a request.
     pub fn new(request: PageRequest, total: usize, items: Vec<T>) -> Page<T> {
         debug_assert!(items.len() <= request.size);
         Page {

@@ -20,7 +20,7 @@ pub struct ServiceKey {
 impl ServiceKey {
     /// Separates group and service in the *grouped name*.
     pub const JOINT: &'static str = "@@";
-    /// The group used when a client gives none.
+    /// The group used when a client specifies none.
     pub const DEFAULT_GROUP: &'static str = "DEFAULT_GROUP";
 
     /// Joins the parts. They are not validated here, but where the request enters the server.
@@ -39,8 +39,8 @@ impl ServiceKey {
         }
     }
 
-    /// The service that a client means. A name that already contains its group (`group@@service`) takes precedence over
-    /// `group`, and a blank group becomes the default one.
+    /// Builds the key from client input. A name that already contains its group (`group@@service`) takes precedence
+    /// over `group`, and a blank group becomes the default one.
     pub fn of_client(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
         let (group, name) = match name.split_once(ServiceKey::JOINT) {
             Some((own, name)) if !own.is_empty() => (own, name),
@@ -53,7 +53,7 @@ impl ServiceKey {
         ServiceKey::new(namespace, group, name.trim())
     }
 
-    /// Namespace id; empty for the default namespace.
+    /// Namespace ID; empty for the default namespace.
     pub fn namespace(&self) -> &str {
         &self.text[..self.grouped_at as usize - 1]
     }
@@ -92,7 +92,7 @@ impl ServiceKey {
         zeros == 1 && parts && joint == Some(self.group().len())
     }
 
-    /// Reads a key; `None` if the bytes are not a storable key.
+    /// Parses a key; `None` if the bytes are not a storable key.
     pub fn from_bytes(bytes: &[u8]) -> Option<ServiceKey> {
         let (namespace, grouped) = std::str::from_utf8(bytes).ok()?.split_once('\0')?;
         let (group, name) = grouped.split_once(ServiceKey::JOINT)?;

@@ -10,7 +10,7 @@ pub struct Subnet {
     bits: u8,
 }
 
-/// The text is not an address range.
+/// The string is not a valid address range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected an IP address or a CIDR range such as 127.0.0.0/8")]
 pub struct WrongSubnet;
@@ -29,7 +29,7 @@ impl FromStr for Subnet {
         if bits > longest {
             return Err(WrongSubnet);
         }
-        // `::ffff:10.0.0.1` is a spelling of `10.0.0.1`, and 96 bits stand before that address.
+        // `::ffff:10.0.0.1` is the IPv4-mapped form of `10.0.0.1`, with a 96-bit prefix before the address.
         Ok(match (address.to_canonical(), bits.checked_sub(96)) {
             (address @ IpAddr::V4(_), Some(bits)) => Subnet { address, bits },
             _ => Subnet { address, bits },

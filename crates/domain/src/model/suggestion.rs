@@ -1,6 +1,6 @@
 //! Suggestions for mistyped names.
 
-/// The candidate with the fewest edits to `name`, if there are at most `edits_max`. Case does not count.
+/// The candidate with the smallest edit distance to `name`, if that is at most `edits_max`. Case is ignored.
 pub fn nearest<'a>(
     name: &str,
     candidates: impl IntoIterator<Item = &'a str>,

@@ -1,4 +1,4 @@
-//! Times as text, always in UTC.
+//! Formatting and parsing of timestamps, always in UTC.
 
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, datetime};
@@ -6,24 +6,24 @@ use jiff::civil::{DateTime, datetime};
 const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 const YEAR_ZERO: DateTime = datetime(0, 1, 1, 0, 0, 0, 0);
 
-/// Date and time for ms since the epoch. A time outside of the years 0 to 9999 becomes the nearest one within them.
+/// Converts a Unix time in milliseconds to a date and time, clamped to the years 0 to 9999.
 fn in_utc(ms: i64) -> DateTime {
     EPOCH
         .saturating_add(SignedDuration::from_millis(ms))
         .max(YEAR_ZERO)
 }
 
-/// A time in ms since the epoch as `2026-01-31 23:59:59`.
+/// Formats a Unix time in milliseconds as `2026-01-31 23:59:59`.
 pub fn date_time(ms: i64) -> String {
     in_utc(ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
-/// A time in ms since the epoch as the Java server writes it: `2026-11-22T10:10:48.589+00:00`.
+/// Formats a Unix time in milliseconds as the Java server does: `2026-11-22T10:10:48.589+00:00`.
 pub fn iso_time(ms: i64) -> String {
     format!("{:.3}+00:00", in_utc(ms))
 }
 
-/// Reads a time of RFC 3339, such as `2026-01-31T12:00:00Z`, as ms since the epoch.
+/// Parses an RFC 3339 timestamp, such as `2026-01-31T12:00:00Z`, into Unix time in milliseconds.
 pub fn iso_ms(text: &str) -> Option<i64> {
     text.parse().ok().map(jiff::Timestamp::as_millisecond)
 }

@@ -1,8 +1,8 @@
 //! Keeps the secrets in a URL out of messages, logs and the history.
 
-/// A URL without its login, query and fragment. The scheme may be missing.
+/// Strips the credentials, query and fragment from a URL. The scheme may be missing.
 ///
-/// Everything up to the last `@` counts as the login, because a password may have a `/` that nobody has escaped.
+/// Everything up to the last `@` is treated as credentials, because a password may contain an unescaped `/`.
 pub fn without_login(url: &str) -> String {
     let is_scheme = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let (scheme, rest) = match url.split_once("://") {

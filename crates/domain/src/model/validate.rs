@@ -1,40 +1,40 @@
-//! Rules for names and texts, as in Nacos (nacos-protocol.md, "Limits"). Lengths are counted in characters. The Java
-//! server counts UTF-16 units, which only differ for characters outside the basic multilingual plane.
+//! Validation of names and values, as in Nacos (nacos-protocol.md, "Limits"). Lengths are counted in characters. The
+//! Java server counts UTF-16 units, which only differ for characters outside the basic multilingual plane.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// Longest namespace id.
+/// Maximum length of a namespace ID.
 pub const NAMESPACE_ID_MAX: usize = 64;
-/// Longest shown name of a namespace.
+/// Maximum length of a namespace's display name.
 pub const NAMESPACE_NAME_MAX: usize = 256;
-/// Longest data id.
+/// Maximum length of a Data ID.
 pub const DATA_ID_MAX: usize = 256;
-/// Longest group.
+/// Maximum length of a group.
 pub const GROUP_MAX: usize = 128;
-/// Longest tag of a tag variant.
+/// Maximum length of the tag of a gray version.
 pub const TAG_MAX: usize = 16;
 /// Limits for the attributes of a config, in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttributeLimits {
-    /// Number of tags.
+    /// Maximum number of tags.
     pub tags: usize,
-    /// Longest tag.
+    /// Maximum length of a tag.
     pub tag: usize,
-    /// Longest `desc`.
+    /// Maximum length of `desc`.
     pub description: usize,
-    /// Longest `use`.
+    /// Maximum length of `use`.
     pub purpose: usize,
-    /// Longest `effect`.
+    /// Maximum length of `effect`.
     pub effect: usize,
-    /// Longest name of a type.
+    /// Maximum length of a type name.
     pub kind: usize,
-    /// Longest `schema`.
+    /// Maximum length of `schema`.
     pub schema: usize,
-    /// Longest `encryptedDataKey`.
+    /// Maximum length of `encryptedDataKey`.
     pub encrypted_data_key: usize,
 }
 
-/// Limits of Nacos for a publish.
+/// The limits that Nacos applies to a publish.
 pub const PUBLISHED: AttributeLimits = AttributeLimits {
     tags: 5,
     tag: 64,
@@ -46,8 +46,7 @@ pub const PUBLISHED: AttributeLimits = AttributeLimits {
     encrypted_data_key: 1_024,
 };
 
-/// Limits for copies. Nacos does not check what it imports, so its configs can have everything that fits into its
-/// tables.
+/// Limits for copies. Nacos does not validate imports, so its configs can have any value that fits into its tables.
 pub const COPIED: AttributeLimits = AttributeLimits {
     tags: 1_024,
     tag: 128,
@@ -59,17 +58,17 @@ pub const COPIED: AttributeLimits = AttributeLimits {
     encrypted_data_key: 65_535,
 };
 
-/// Longest application name.
+/// Maximum length of an application name.
 pub const APP_NAME_MAX: usize = 256;
-/// Longest service name, without its group.
+/// Maximum length of a service name, without its group.
 pub const SERVICE_NAME_MAX: usize = 512;
-/// Longest cluster name.
+/// Maximum length of a cluster name.
 pub const CLUSTER_NAME_MAX: usize = 64;
-/// Longest address or host name.
+/// Maximum length of an IP address or host name.
 pub const IP_MAX: usize = 128;
 /// Default limit for the metadata of an instance or service: characters of all names and values together.
 pub const METADATA_MAX: usize = 1_024;
-/// Maximum length of a content: `maxContent` of Nacos.
+/// Maximum length of a config's content: `maxContent` in Nacos.
 pub const CONTENT_MAX: usize = 10 << 20;
 
 /// Set to false by [`allow_any_characters`].
@@ -83,7 +82,7 @@ pub fn allow_any_characters() {
     CHARACTERS_ARE_CHECKED.store(false, Relaxed);
 }
 
-/// Reason why a value is not valid, with the text of the Java server. `name` is the parameter as it is called there.
+/// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name used there.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
     /// A name exceeds the maximum length.
@@ -108,7 +107,7 @@ pub enum Invalid {
         /// The given value.
         value: String,
     },
-    /// The content is empty or consists of white space.
+    /// The content is empty or contains only whitespace.
     #[error("content is blank : {content}")]
     BlankContent {
         /// The given value.
@@ -120,7 +119,7 @@ pub enum Invalid {
         /// The limit in characters.
         max: usize,
     },
-    /// A text exceeds the maximum length.
+    /// A value exceeds the maximum length.
     #[error("too long {name}, over {max}")]
     TextTooLong {
         /// The parameter.
@@ -136,14 +135,14 @@ pub enum Invalid {
     },
 }
 
-/// Checks a namespace id. A blank one stands for the default namespace.
+/// Checks a namespace ID. A blank one denotes the default namespace.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the namespace ID is invalid.
 pub fn namespace_id(text: &str) -> Result<(), Invalid> {
     let name = "namespaceId/tenant";
     length(name, text, NAMESPACE_ID_MAX)?;
-    // Corresponds to `^[\w-]+` for the whole text in Java, where `\w` only matches ASCII.
+    // Corresponds to a full match of `^[\w-]+` in Java, where `\w` only matches ASCII.
     usual_characters(name, text, |character| {
         character.is_ascii_alphanumeric() || matches!(character, '_' | '-')
     })
@@ -152,17 +151,17 @@ pub fn namespace_id(text: &str) -> Result<(), Invalid> {
 /// Checks the display name of a namespace.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the name is invalid.
 pub fn namespace_name(text: &str) -> Result<(), Invalid> {
     let name = "namespaceShowName";
     length(name, text, NAMESPACE_NAME_MAX)?;
     characters(name, text, |character| !"@#$%^&*".contains(character))
 }
 
-/// Checks the characters and length of a data id, which may be blank.
+/// Checks the characters and length of a Data ID, which may be blank.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the Data ID is invalid.
 pub fn data_id(text: &str) -> Result<(), Invalid> {
     length("dataId", text, DATA_ID_MAX)?;
     usual_characters("dataId", text, is_name_character)
@@ -171,7 +170,7 @@ pub fn data_id(text: &str) -> Result<(), Invalid> {
 /// Checks the characters and length of a group, which may be blank.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the group is invalid.
 pub fn group(text: &str) -> Result<(), Invalid> {
     length("group", text, GROUP_MAX)?;
     usual_characters("group", text, is_name_character)
@@ -180,7 +179,7 @@ pub fn group(text: &str) -> Result<(), Invalid> {
 /// Checks a service name without its group.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the service name is invalid.
 pub fn service_name(text: &str) -> Result<(), Invalid> {
     let name = "serviceName";
     length(name, text, SERVICE_NAME_MAX)?;
@@ -193,7 +192,7 @@ pub fn service_name(text: &str) -> Result<(), Invalid> {
 /// Checks cluster names: one, or several separated by commas.
 ///
 /// # Errors
-/// The reason why the first invalid one is not valid.
+/// The error for the first invalid cluster name.
 pub fn clusters(text: &str) -> Result<(), Invalid> {
     text.split(',').try_for_each(|cluster| {
         length("cluster", cluster, CLUSTER_NAME_MAX)?;
@@ -206,18 +205,18 @@ pub fn clusters(text: &str) -> Result<(), Invalid> {
 /// Checks an address or host name in a query.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the address is invalid.
 pub fn ip(text: &str) -> Result<(), Invalid> {
     length("ip", text, IP_MAX)?;
     characters("ip", text, is_visible)
 }
 
 /// Checks the address of an instance to be registered: an IP address or a host name. Clients connect to it and web
-/// pages show it, so lists of addresses and fragments of URLs or HTML are refused. The rules are more lenient than the
+/// pages show it, so lists of addresses and fragments of URLs or HTML are rejected. The rules are more lenient than the
 /// standards, to allow names in actual use (`_`, letters of any script).
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the address is invalid.
 pub fn host(text: &str) -> Result<(), Invalid> {
     let name = "ip";
     if text.contains(':') {
@@ -240,7 +239,7 @@ fn is_of_host(character: char) -> bool {
 /// Checks the size of metadata: at most `max` characters in all names and values together.
 ///
 /// # Errors
-/// The metadata are too large.
+/// The metadata is too large.
 pub fn metadata<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>, max: usize) -> Result<(), Invalid> {
     let sizes = pairs.map(|(name, value)| name.chars().count() + value.chars().count());
     if sizes.sum::<usize>() > max {
@@ -252,11 +251,11 @@ pub fn metadata<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>, max: usize)
     Ok(())
 }
 
-/// Checks that neither data id nor group is blank. Reading and publishing require this besides [`data_id`] and
+/// Checks that neither Data ID nor group is blank. Reading and publishing require this in addition to [`data_id`] and
 /// [`group`].
 ///
 /// # Errors
-/// The blank one.
+/// The Data ID or the group is blank.
 pub fn key(data_id: &str, group: &str) -> Result<(), Invalid> {
     for (name, value) in [("dataId", data_id), ("group", group)] {
         if value.trim().is_empty() || !value.chars().all(is_name_character) {
@@ -269,10 +268,10 @@ pub fn key(data_id: &str, group: &str) -> Result<(), Invalid> {
     Ok(())
 }
 
-/// Checks the tag of a tag variant; a blank one means no tag.
+/// Checks the tag of a gray version; a blank one means no tag.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the tag is invalid.
 pub fn tag(text: &str) -> Result<(), Invalid> {
     if text.trim().is_empty() {
         return Ok(());
@@ -289,12 +288,12 @@ pub fn tag(text: &str) -> Result<(), Invalid> {
 /// Checks the content of a config before it is published.
 ///
 /// # Errors
-/// The reason why it is not valid.
+/// The reason why the content is invalid.
 pub fn content(text: &str) -> Result<(), Invalid> {
     if text.trim().is_empty() {
         return Err(Invalid::BlankContent { content: text.into() });
     }
-    // A text has at least as many bytes as characters, so most contents need no counting.
+    // A string has at least as many bytes as characters, so most contents need no counting.
     if text.len() > CONTENT_MAX && text.chars().count() > CONTENT_MAX {
         return Err(Invalid::ContentTooLong { max: CONTENT_MAX });
     }
@@ -325,7 +324,7 @@ pub struct Attributes<'a> {
 /// Checks the attributes of a config before it is published.
 ///
 /// # Errors
-/// The reason why the first invalid one is not valid.
+/// The error for the first invalid attribute.
 pub fn attributes(given: &Attributes<'_>, limits: &AttributeLimits) -> Result<(), Invalid> {
     let Attributes {
         config_tags,
@@ -358,8 +357,8 @@ fn is_name_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '-' | '.' | ':')
 }
 
-/// Returns whether the character is allowed in names: neither white space nor a control character nor one of the basic
-/// Chinese characters, which Nacos refuses.
+/// Returns whether the character is allowed in names: not whitespace, a control character, or one of the basic Chinese
+/// characters, which Nacos rejects.
 fn is_visible(character: char) -> bool {
     !character.is_whitespace() && !character.is_control() && !('\u{4e00}'..='\u{9fa5}').contains(&character)
 }
@@ -405,7 +404,7 @@ fn characters(name: &'static str, text: &str, allowed: impl Fn(char) -> bool) ->
 mod tests {
     use super::*;
 
-    /// The texts were recorded from Nacos 2.5.1.
+    /// The messages were recorded from Nacos 2.5.1.
     #[test]
     fn messages_are_those_of_the_java_server() {
         let cases = [
@@ -498,7 +497,7 @@ mod tests {
         assert_eq!(told, Err(text.to_owned()));
     }
 
-    /// Nacos #15801.
+    /// A host must be a single IP address or host name.
     #[test]
     fn hosts_are_addresses_or_names() {
         for good in [

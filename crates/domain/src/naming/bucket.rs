@@ -1,8 +1,8 @@
-//! Transfer of whole buckets of services, in pages. It is used where sending single changes is not possible.
+//! Paged transfer of entire buckets of services, used when incremental sync is not possible.
 //!
-//! A page holds all records of one origin between two record keys, in key order. It replaces what the receiver has in
-//! that range. Pages may therefore be read at different times and from different nodes: each page states which changes
-//! it includes.
+//! A page contains all records of one origin between two record keys, in key order, and replaces the receiver's records
+//! in that range. Each page states which changes it includes, so pages may be read at different times and from
+//! different nodes.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Bound;
@@ -15,8 +15,8 @@ use super::registry::Registry;
 use super::replica::{BatchRefused, Delta};
 use super::service::{Entry, Service};
 
-/// Maximum number of records in a page. With the longest names and the most metadata that may be registered they take
-/// about 3 MiB, so a bucket of any size can be transferred.
+/// Maximum number of records in a page. With the longest names and the largest allowed metadata, a page takes about 3
+/// MiB, so a bucket of any size can be transferred.
 pub const PAGE_COUNT: usize = 256;
 /// Page size in use. Tests use a small one so that the simulation needs several pages.
 const PAGE: usize = if cfg!(test) { 3 } else { PAGE_COUNT };
@@ -24,13 +24,13 @@ const PAGE: usize = if cfg!(test) { 3 } else { PAGE_COUNT };
 /// One page of the records of an origin in one bucket of services.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bucket {
-    /// The node whose records these are.
+    /// The node that owns the records.
     pub origin: Origin,
     /// Number of the bucket, below [`BUCKETS`](super::BUCKETS).
     pub bucket: usize,
     /// Changes up to this revision are included, later ones are not.
     pub through: Revision,
-    /// The page begins after this record; `None`: with the first one.
+    /// The page starts after this key; `None` for the first page.
     pub after: Option<RecordKey>,
     /// True if the bucket has more records after the last one of this page.
     pub more: bool,
@@ -39,12 +39,12 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Key to ask for the next page with; `None` on the last page.
+    /// Returns the cursor for requesting the next page; `None` on the last page.
     pub fn next_after(&self) -> Option<&RecordKey> {
         self.deltas.last().filter(|_| self.more).map(|delta| &delta.key)
     }
 
-    /// True if the key lies in the range of this page, whether or not the page has such a record.
+    /// Whether the key is in the range of this page, even if the page has no such record.
     fn covers(&self, key: &RecordKey) -> bool {
         let begun = self.after.as_ref().is_none_or(|after| key > after);
         begun && self.next_after().is_none_or(|last| key <= last)
@@ -73,8 +73,8 @@ impl Registry {
         }
     }
 
-    /// Replaces the known records of another node in the range of a page. Records that are here already with a change
-    /// newer than `through` stay.
+    /// Replaces the known records of another node in the range of a page. Local records with a change newer than
+    /// `through` are kept.
     ///
     /// # Errors
     /// The origin is this node; nothing is changed.
@@ -100,8 +100,8 @@ impl Registry {
             }
             self.write_copy(now_ms, origin, delta, |known, change| match known {
                 Some(known) => known <= change,
-                // A record that is missing here was removed in the meantime, unless its change is newer than all that
-                // is known of the origin or the page is at least as new as that.
+                // A record that is missing locally has since been removed, unless its change is newer than the latest
+                // known revision of the origin, or the page is at least that recent.
                 None => bucket.through >= floor || change > floor,
             });
         }

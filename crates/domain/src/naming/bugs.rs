@@ -1,20 +1,20 @@
-//! Deliberate bugs, enabled one at a time. A test checks that the simulation finds each of them; otherwise its passing
-//! would prove little. Some can also be compiled into a server for black-box tests ([`crate::seeded`]).
+//! Injected bugs, enabled one at a time. A test checks that the simulation detects each of them; otherwise a passing
+//! simulation would prove little. Some can also be compiled into a server for black-box tests ([`crate::seeded`]).
 
 /// A deliberate bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     /// The stamp of a service is the current time, even if its last stamp was higher.
     StampsDoNotRise,
-    /// A beat renews this node's record even if a record with a higher stamp hides it.
+    /// A heartbeat renews this node's record even if a record with a higher stamp hides it.
     BeatStaysBelow,
-    /// A timer that marks an instance unhealthy draws a new stamp, as only operations of clients may.
+    /// A timer that marks an instance unhealthy allocates a new stamp, which only client operations may do.
     TimerDrawsStamp,
     /// A deregistration removes this node's records but writes no tombstone.
     NoTombstone,
     /// A tombstone is dropped after two seconds, even if some members have not received it.
     TombstoneForgotten,
-    /// Records of an unreachable node are dropped at once, without a grace period.
+    /// Records of an unreachable node are dropped immediately, without a grace period.
     NoGrace,
     /// Records of an unreachable node are never dropped.
     GraceNeverEnds,
@@ -22,19 +22,19 @@ pub(crate) enum Bug {
     RemovedStaysInDigest,
     /// A restarted node does not fetch the records of its previous run.
     OwnBootIgnored,
-    /// A starting node answers readers before it has loaded the registry.
+    /// A starting node serves reads before it has loaded the registry.
     NoLoad,
     /// When a connection ends, other connections' records of the same instances are removed too.
     DisconnectTakesAll,
-    /// An unhealthy instance stays unhealthy when its beats resume.
+    /// An unhealthy instance stays unhealthy when its heartbeats resume.
     NoRevival,
     /// When another node becomes responsible for a service, the deadlines of its instances are not extended.
     NoFreshDeadline,
     /// Removals are not sent to peers.
     RemovalsAreNotSent,
-    /// Peers are not told the stamps with which this node shows services.
+    /// This node does not send the stamps of its service views to peers.
     StampsAreKept,
-    /// A node that starts while others wait for their clients to return does not wait with them.
+    /// A node that starts while its peers wait for their clients to reconnect does not join the wait.
     NoCommonWait,
     /// Records of a lost node are dropped after the grace period even if their clients are reconnecting.
     NothingTakenOver,

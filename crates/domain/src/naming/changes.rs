@@ -1,31 +1,31 @@
-//! The changes of this node in the order in which they were made. Everything that peers are sent is read from here.
+//! The ordered changelog of this node. All data sent to peers is read from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::own_keys::RecordId;
 use super::record::{RecordKey, Revision};
 
-/// Maximum number of removals that are remembered. Beyond it the oldest are forgotten, and a peer that has not received
-/// those is sent whole buckets instead.
+/// Maximum number of retained removals. Beyond that, the oldest are discarded, and a peer that has not received them is
+/// sent entire buckets instead.
 const GONE_MAX: usize = 100_000;
 
-/// Maximum number of confirmed removals that are forgotten in one step.
+/// Maximum number of acknowledged removals to discard in one step.
 const FORGET_COUNT: usize = 2_000;
 
-/// Number of buckets of a digest: two thousand bytes are enough to compare a million records.
+/// Number of buckets in a digest. About 2 KB are enough to compare a million records.
 pub const BUCKETS: usize = 256;
 
 /// Index of this node's records by their newest change. Each record appears once.
 ///
-/// What a peer still lacks is everything after the revision that it has confirmed, with only the newest change of each
-/// record. This can never be more than the number of records and removals, so no queue per peer is needed.
+/// A peer needs the newest change of each record after the revision that it has acknowledged. That never exceeds the
+/// number of records and removals, so no per-peer queue is needed.
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     newest: Revision,
     by_revision: BTreeMap<Revision, RecordChange>,
     /// Revisions that are removals.
     gone: BTreeSet<Revision>,
-    /// Removals up to this revision may have been forgotten.
+    /// Removals up to this revision may have been discarded.
     forgotten: Revision,
 }
 
@@ -69,7 +69,7 @@ impl Changes {
         }
     }
 
-    /// Forgets removals that every peer has confirmed, up to [`FORGET_COUNT`] a call.
+    /// Discards removals that every peer has acknowledged, up to [`FORGET_COUNT`] per call.
     pub(super) fn confirmed(&mut self, by_all: Revision) {
         let confirmed: Vec<_> = self.gone.range(..=by_all).take(FORGET_COUNT).copied().collect();
         for revision in confirmed {
@@ -83,7 +83,7 @@ impl Changes {
         self.forgotten = self.forgotten.max(revision);
     }
 
-    /// Changes after `known`, in order; `None` if removals after it have been forgotten.
+    /// Returns the changes after `known`, in order; `None` if any later removal has been discarded.
     pub(super) fn behind(&self, known: Revision) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
         let after = Revision(known.0.saturating_add(1));
         (known >= self.forgotten).then(|| {

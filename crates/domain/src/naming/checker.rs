@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-/// Maximum number of headers of a check, and of bytes of its path and headers together.
+/// Maximum number of headers in a health check, and maximum total size of its path and headers in bytes.
 const HEADERS_MAX: usize = 16;
 const TEXT_BYTES_MAX: usize = 2_048;
-/// Headers that cannot be configured: the check sets them itself, or they would change where its request ends.
+/// Headers that cannot be configured, because the health check sets them itself or they affect the request framing.
 const OWN_HEADERS: [&str; 7] = [
     "host",
     "connection",
@@ -25,22 +25,22 @@ pub enum Checker {
     /// Healthy if a TCP connection can be opened.
     #[default]
     Tcp,
-    /// Healthy if an HTTP request is answered with the expected status.
+    /// Healthy if an HTTP request returns the expected status.
     Http(HttpCheck),
     /// No checks; health is set through the API.
     None,
-    /// A database query in Nacos. This server makes no such checks, so health is set through the API.
+    /// A database query in Nacos. This server does not run such checks, so health is set through the API.
     Mysql,
 }
 
-/// Request of an HTTP check and the answer that counts as healthy.
+/// The request of an HTTP health check, and the expected response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpCheck {
     /// Begins with `/`; printable ASCII without spaces.
     pub path: Box<str>,
     /// Names are tokens, values printable ASCII.
     pub headers: Headers,
-    /// Status of the answer of a healthy instance.
+    /// The status code that a healthy instance returns.
     pub expected: u16,
 }
 
@@ -53,7 +53,7 @@ pub enum WrongChecker {
     /// The type is unknown.
     #[error("the healthChecker type must be TCP, HTTP, MYSQL or NONE, not {0:?}")]
     Type(String),
-    /// The path, a header or the status is not valid in an HTTP request or answer.
+    /// The path, a header or the status code is not valid HTTP.
     #[error("invalid {0} in healthChecker")]
     Part(&'static str),
 }
@@ -89,8 +89,8 @@ impl Checker {
 }
 
 impl Checker {
-    /// True if the JSON of a health checker has a URL as its path (`http://host/x`, `//host/x`). The check connects to the
-    /// instance, whatever its path is, so this is a mistake.
+    /// Whether the path in the JSON of a health checker is a URL (`http://host/x`, `//host/x`). That is a mistake,
+    /// because the check always connects to the instance.
     pub fn names_a_host(json: &str) -> bool {
         let json: Value = serde_json::from_str(json).unwrap_or_default();
         let path = json
@@ -173,8 +173,8 @@ mod tests {
         assert_eq!(Checker::parse("{\"type\":\"HTTP\"}"), Ok(Checker::Http(plain)));
     }
 
-    /// Path and headers are written to a socket as they are. None may contain a line end, which would allow anyone who
-    /// configures a check to add headers or a second request.
+    /// The path and headers are written to a socket verbatim. A line break in them would let any user who configures a
+    /// check inject headers or a second request.
     #[test]
     fn nothing_that_would_be_another_request_is_taken() {
         let with = |path: &str, headers: &str| {

@@ -1,11 +1,12 @@
-//! What a name in DNS means, and which name a service has. Names are in lower case here, and without the suffix.
+//! Maps DNS names to services and back. In this module, names are in lower case and have no domain suffix.
 //!
-//! A service has up to three names. If a name fits several services, the first form in this list wins:
+//! A service has up to three names. If a name matches several services, the first form in this list wins:
 //! 1. `SERVICE.GROUP.NAMESPACE`
 //! 2. `SERVICE.GROUP`, in the default namespace
 //! 3. `SERVICE`, in the default group of the default namespace
 //!
-//! `default_group` is not valid in a host name. So a name that means no service is tried again with `default-group` replaced by it.
+//! `default_group` is not valid in a host name, so `default-group` is an alias: a name that matches no service is
+//! looked up again with `default_group` in its place.
 
 mod index;
 mod targets;
@@ -20,7 +21,7 @@ use self::index::{Form, Meaning, Unfit};
 pub use self::targets::{DnsService, Host, Placed, Target, Targets, part_for};
 use super::registry::Registry;
 
-/// What stands before the name of a service in a question for SRV records (RFC 2782), and the name between the two.
+/// The prefix of a service name in an SRV query (RFC 2782), and the prefix of the intermediate name.
 const SERVICE_AND_PROTOCOL: &str = "_http._tcp.";
 const PROTOCOL: &str = "_tcp.";
 
@@ -28,42 +29,42 @@ const PROTOCOL: &str = "_tcp.";
 const DEFAULT_GROUP: &str = "default_group";
 const DEFAULT_GROUP_ALIAS: &str = "default-group";
 
-/// What a name means.
+/// The result of resolving a DNS name.
 #[derive(Clone, Debug)]
 pub enum DnsEntry {
     /// The name of a service. It has addresses and SRV records.
     Service(Arc<DnsService>),
     /// `_http._tcp.` and the name of a service. It has only SRV records.
     Ports(Arc<DnsService>),
-    /// A name without records, but with other names below it. A resolver that asks label by label would give up on all
-    /// of those if this one were missing (RFC 8020).
+    /// An empty non-terminal: a name that has no records but has names below it. If it were reported as missing, a
+    /// resolver that queries label by label would skip all of those (RFC 8020).
     Above,
     /// No such name.
     Missing,
 }
 
-/// Why a service has no name in DNS.
+/// The reason why a service has no DNS name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unreachable {
-    /// Its namespace is not served.
+    /// The namespace is not served over DNS.
     Namespace,
-    /// Its name, group or namespace has a character that DNS cannot hold, or an empty or too long label.
+    /// The name, group or namespace contains a character that is invalid in DNS, or a label that is empty or too long.
     Characters,
-    /// The whole name is too long.
+    /// The full name is too long.
     Length,
-    /// Its group, or the end of all its names, is `addr`.
+    /// The group, or the last label of all its names, is the reserved word `addr`.
     Reserved,
-    /// Other services differ from it only in case, and it is not the one in lower case.
+    /// Other services differ from this one only in case, and this one is not the lower-case one.
     Case,
-    /// Each of its names means another service; this is one of them.
+    /// Every name of the service resolves to another service; the key is one of those services.
     Taken(ServiceKey),
     /// The service does not exist.
     Unknown,
 }
 
 impl Registry {
-    /// Gives names to the services of these namespaces, now and from now on. Later calls have no effect. Without this
-    /// call no name exists, and the registry spends nothing on them.
+    /// Enables DNS names for the current and future services of these namespaces. Later calls have no effect. Without
+    /// this call, no names exist and the registry does not maintain the index.
     pub fn keep_dns_names(&mut self, namespaces: &Namespaces) {
         if self.listed.dns.is_some() {
             return;
@@ -75,7 +76,7 @@ impl Registry {
         self.listed.dns = Some(Box::new(index));
     }
 
-    /// What a name means. This visits the instances of a service only for the first question after a change.
+    /// Resolves a DNS name. Only the first query after a change iterates over the instances of a service.
     pub fn dns_entry(&mut self, name: &str) -> DnsEntry {
         if let Some(rest) = name.strip_prefix(SERVICE_AND_PROTOCOL)
             && let DnsEntry::Service(service) = self.plain_entry(rest)
@@ -123,10 +124,10 @@ impl Registry {
         }
     }
 
-    /// The shortest name that means this service, if it has at most `length_max` bytes.
+    /// Returns the shortest name that resolves to this service, if it has at most `length_max` bytes.
     ///
     /// # Errors
-    /// Why there is no such name.
+    /// The service has no such name; the error gives the reason.
     pub fn dns_name(&self, key: &ServiceKey, length_max: usize) -> Result<String, Unreachable> {
         let index = self.listed.dns.as_deref().ok_or(Unreachable::Namespace)?;
         index.admits(key).map_err(|unfit| match unfit {
@@ -155,8 +156,8 @@ impl Registry {
         Err(why)
     }
 
-    /// The name with group and namespace, if it means this service and has at most `length_max` bytes. The default group is
-    /// written as `default-group`, unless that name means another service.
+    /// Returns the name with group and namespace, if it resolves to this service and has at most `length_max` bytes.
+    /// The default group is written as `default-group`, unless that name resolves to another service.
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
         let index = self.listed.dns.as_deref()?;
         let full = Form::Full.name_of(key).filter(|name| name.len() <= length_max)?;
@@ -172,7 +173,7 @@ impl Registry {
         Some(aliased.filter(is_free).unwrap_or(full))
     }
 
-    /// The service that the shortest form of this one's name means, if it is another one and differs in more than case.
+    /// Returns the service that shadows the shortest name of this one, if it differs in more than case.
     pub fn dns_shadow(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
             .listed
@@ -196,7 +197,7 @@ fn without_alias(name: &str) -> Option<String> {
     with_group(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
 }
 
-/// Replaces a label in the place of a group: the last but one, or else the last.
+/// Replaces the label in the group position: the second to last, or else the last.
 fn with_group(name: &str, group: &str, replacement: &str) -> Option<String> {
     if !name.contains(group) {
         return None;

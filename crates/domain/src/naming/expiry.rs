@@ -6,20 +6,19 @@ use super::record::{Body, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
 
-/// Maximum time for which a timer is set, ms. Its record may be gone long before a later deadline.
+/// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its record by a long time.
 pub(super) const TIMER_MAX_MS: u64 = 60_000;
-/// A service that was only created by registrations is removed after this time without instances, ms.
+/// How long an implicitly created service may have no instances before it is removed, in milliseconds.
 const EMPTY_SERVICE_MS: u64 = 60_000;
-/// Interval at which a tombstone is checked again while not every member has confirmed it, ms.
+/// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
 const TOMBSTONE_AGAIN_MS: u64 = 5_000;
 /// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its record changes.
 const DEADLINES_COUNT: usize = 1_000;
-/// Maximum lifetime of a tombstone, even if a member has not confirmed it, ms.
+/// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
 pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
 
 impl Record {
-    /// Time after the last sign of life during which a record that depends on beats, or a tombstone, needs no check,
-    /// ms.
+    /// How long after its last activity a heartbeat-based record or a tombstone needs no check, in milliseconds.
     pub(super) fn rests_ms(&self) -> u64 {
         match &self.body {
             Body::Live {
@@ -40,8 +39,8 @@ enum ExpiryAction {
 }
 
 impl Registry {
-    /// Marks instances without beats as unhealthy, removes them later, and drops old tombstones. Must be called about
-    /// every 100 ms; if it returns true, more is due and it should be called again soon.
+    /// Marks instances without heartbeats as unhealthy, removes them later, and drops old tombstones. Must be called
+    /// about every 100 ms. Returns true if more work is due, in which case it should be called again soon.
     pub fn tick(&mut self, now_ms: u64) -> bool {
         self.give_up_kept(now_ms);
         let due = self.timers.take_due(now_ms, DEADLINES_COUNT);
@@ -52,16 +51,16 @@ impl Registry {
         more
     }
 
-    /// Removes services of one bucket that have been empty for long.
+    /// Removes the expired empty services of one bucket.
     pub fn sweep_bucket(&mut self, now_ms: u64, bucket: usize) {
         if let Some(before) = now_ms.checked_sub(EMPTY_SERVICE_MS) {
             self.forget_empty(bucket, before);
         }
     }
 
-    /// Removes services of all buckets that have been empty for long, and releases memory left over from a burst. This
-    /// visits all services; a caller that must not block for so long calls [`Registry::sweep_bucket`] for one bucket
-    /// after the other, then [`Registry::shrink`].
+    /// Removes all expired empty services and releases memory left over from a burst. This visits every service. A
+    /// caller that must not block that long should call [`Registry::sweep_bucket`] for each bucket and then
+    /// [`Registry::shrink`].
     pub fn sweep(&mut self, now_ms: u64) {
         for bucket in 0..BUCKETS {
             self.sweep_bucket(now_ms, bucket);
@@ -76,15 +75,16 @@ impl Registry {
         }
     }
 
-    /// Restarts the beat deadlines of all instances after the responsibility for services has changed, so that their
-    /// clients have time to reach the node that is responsible. Instances hidden by a tombstone are excluded: no client
-    /// sends beats for them, and they must expire before the tombstone does.
+    /// Resets the heartbeat deadlines of all instances after services were reassigned between nodes, so that clients
+    /// have time to reach the responsible node. Instances hidden by a tombstone are excluded: no client sends
+    /// heartbeats for them, and they must expire before the tombstone does.
     pub fn renew_deadlines(&mut self, now_ms: u64) {
-        // Only the time is noted, since there may be a million instances; each timer reads it when it fires.
+        // Record only the time, since there may be a million instances. Each timer reads it when it fires.
         self.renewed_ms = now_ms;
     }
 
-    /// Time from which the deadlines of a record are counted: its last sign of life, or [`Registry::renew_deadlines`].
+    /// Returns the start time for the deadlines of a record: its last activity, or the last
+    /// [`Registry::renew_deadlines`].
     fn counts_from_ms(&self, entry: &Entry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winner().is_some_and(Record::is_live);
         match renewed {
@@ -145,7 +145,7 @@ impl Registry {
         }
     }
 
-    /// Decides about a record whose deadlines are counted from `from_ms`.
+    /// Returns the expiry action for a record whose deadlines start at `from_ms`.
     fn verdict(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
         let due_ms = from_ms + record.rests_ms();
         if due_ms > now_ms {

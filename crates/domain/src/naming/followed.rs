@@ -1,5 +1,4 @@
-//! Copies of instances that are registered in another registry, and what the follower needs to know of services
-//! (`crate::follow`).
+//! Copies of instances from a remote registry, and the view of a service that the sync worker needs (`crate::follow`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +12,21 @@ use super::registry::Registry;
 use super::service::Persistent;
 use super::stamp::Stamp;
 
-/// The instances of a service as they were registered, by who has done that.
+/// The local instances of a service as registered, grouped by source.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sides {
-    /// Ephemeral instances of clients.
+    /// Ephemeral instances registered by clients.
     pub clients: BTreeMap<Endpoint, Persistent>,
-    /// Copies.
+    /// Copies of remote instances.
     pub copies: BTreeMap<Endpoint, Persistent>,
     /// Persistent instances.
     pub persistent: BTreeMap<Endpoint, Persistent>,
-    /// What operators have set.
+    /// Operator overrides.
     pub overrides: BTreeMap<Endpoint, InstanceOverride>,
 }
 
 impl Sides {
-    /// An instance with what operators have set at this place.
+    /// Returns an instance with the operator overrides for its endpoint applied.
     pub fn shown(&self, endpoint: &Endpoint, registered: &Arc<Instance>) -> Arc<Instance> {
         match self.overrides.get(endpoint) {
             Some(set) => set.over(registered),
@@ -36,8 +35,8 @@ impl Sides {
     }
 }
 
-/// A client's instance beside a copy at the same place. What is out of traffic in the other registry stays so when its
-/// application moves here.
+/// Combines a client's instance with a copy at the same endpoint. An instance that is offline in the remote registry
+/// stays offline when its application migrates to this cluster.
 pub(crate) fn beside_copy(registered: &Arc<Instance>, copy: Option<&Persistent>) -> Arc<Instance> {
     match copy.map(|copy| &copy.instance).filter(|copy| copy.is_out()) {
         None => Arc::clone(registered),
@@ -50,8 +49,8 @@ pub(crate) fn beside_copy(registered: &Arc<Instance>, copy: Option<&Persistent>)
 }
 
 impl Registry {
-    /// Sets the copy of an instance; `None` removes it. If a client has registered the instance here, readers see
-    /// its data, except as `beside_copy` says.
+    /// Sets the copy of an instance; `None` removes it. If a client has registered the instance locally, readers see
+    /// the client's data, as adjusted by `beside_copy`.
     pub fn set_copy(
         &mut self,
         now_ms: u64,
@@ -66,7 +65,7 @@ impl Registry {
         }
     }
 
-    /// The instances of a service, by who has registered them.
+    /// Returns the instances of a service, grouped by source.
     pub fn sides(&self, service: &ServiceKey) -> Sides {
         let mut sides = Sides::default();
         let Some(service) = self.services.get(service) else {

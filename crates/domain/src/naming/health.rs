@@ -1,4 +1,4 @@
-//! What this node knows about the health of an instance, beyond what readers see. Only operators are told.
+//! Health details of an instance as known to this node. They are shown only to operators.
 
 use std::num::NonZeroU64;
 
@@ -9,20 +9,21 @@ use super::record::{Owner, Record};
 use super::registry::Registry;
 use super::service::{Entry, InstanceView};
 
-/// What this node knows about the health of an instance.
+/// Health details of an instance as known to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HealthFacts {
     /// True if the instance may get traffic.
     pub healthy: bool,
-    /// When the instance got its present health, monotonic ms. `None` if this node learned of the instance later.
+    /// Monotonic time of the last health change, in milliseconds. `None` if this node learned of the instance after
+    /// that change.
     pub since_ms: Option<u64>,
-    /// When the last beat arrived, monotonic ms. `None` for an instance without beats, and on all nodes except the one
-    /// that receives them.
+    /// Monotonic time of the last heartbeat, in milliseconds. `None` for an instance without heartbeats, and on every
+    /// node except the one that receives them.
     pub beat_ms: Option<u64>,
 }
 
 impl Registry {
-    /// What this node knows about the health of an instance; `None` if there is no such instance.
+    /// Returns the health details of an instance; `None` if it does not exist.
     pub fn health_facts(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthFacts> {
         let seen = self.instance(service, endpoint)?;
         let entry = self.entry(service, endpoint)?;
@@ -44,7 +45,7 @@ impl Registry {
 }
 
 impl Entry {
-    /// Notes when the health of the instance changed, after an edit.
+    /// Records the time if an update changed the health of the instance.
     pub(super) fn note_health(
         &mut self,
         now_ms: u64,
@@ -58,7 +59,7 @@ impl Entry {
         }
     }
 
-    /// True if another node has told of the instance. It may have been registered long ago.
+    /// Whether the instance was replicated from another node, in which case it may have been registered long ago.
     fn is_copied(&self) -> bool {
         match self.winner() {
             Some(winner) => winner.id == RecordId::NONE,

@@ -2,50 +2,51 @@
 
 use std::sync::Arc;
 
-/// Default interval between the beats of an instance, ms.
+/// Default heartbeat interval of an instance, in milliseconds.
 pub const BEAT_INTERVAL_MS: u64 = 5_000;
-/// Default time without beats after which an instance is unhealthy, ms.
+/// Default time without heartbeats after which an instance is unhealthy, in milliseconds.
 pub const BEAT_TIMEOUT_MS: u64 = 15_000;
-/// Default time without beats after which an instance is removed, ms.
+/// Default time without heartbeats after which an instance is removed, in milliseconds.
 pub const DELETE_TIMEOUT_MS: u64 = 30_000;
-/// Upper limit of all three when set by a client, ms: one day. Otherwise a dead instance could stay for years.
+/// Upper limit for client-set heartbeat intervals and timeouts, in milliseconds: one day. Otherwise a dead instance
+/// could stay for years.
 const PRESERVED_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// Metadata keys that change the behaviour of the server (contract of Nacos 1.x to 3.x).
 pub mod preserved {
-    /// Interval of the client's beats, ms.
+    /// Heartbeat interval of the client, in milliseconds.
     pub const BEAT_INTERVAL: &str = "preserved.heart.beat.interval";
-    /// Time without beats after which the instance is unhealthy, ms.
+    /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
     pub const BEAT_TIMEOUT: &str = "preserved.heart.beat.timeout";
-    /// Time without beats after which the instance is removed, ms.
+    /// Time without heartbeats after which the instance is removed, in milliseconds.
     pub const DELETE_TIMEOUT: &str = "preserved.ip.delete.timeout";
-    /// How the instance id is made: `simple` or `snowflake`.
+    /// How the instance ID is generated: `simple` or `snowflake`.
     pub const ID_GENERATOR: &str = "preserved.instance.id.generator";
 }
 
-/// Metadata of an instance, a cluster or a service: sorted by name, each name once. Empty metadata allocates nothing;
-/// clones share their memory.
+/// Metadata of an instance, a cluster or a service, sorted by unique key. Empty metadata does not allocate, and clones
+/// share memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Metadata(Option<Arc<[Pair]>>);
 
-/// A name and its value.
+/// A key-value pair.
 type Pair = (Box<str>, Box<str>);
 
 impl Metadata {
-    /// The value of a name.
+    /// Returns the value for a key.
     pub fn get(&self, name: &str) -> Option<&str> {
         let pairs = self.0.as_deref()?;
         let place = pairs.binary_search_by(|(other, _)| (**other).cmp(name)).ok()?;
         pairs.get(place).map(|(_, value)| &**value)
     }
 
-    /// Names and values, sorted by name.
+    /// Iterates over the entries in key order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         let pairs = self.0.as_deref().unwrap_or_default();
         pairs.iter().map(|(name, value)| (&**name, &**value))
     }
 
-    /// Number of names.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.0.as_deref().map_or(0, <[_]>::len)
     }
@@ -55,7 +56,8 @@ impl Metadata {
         self.0.is_none()
     }
 
-    /// Value of a duration in milliseconds. Anything that is not a number above 0 counts as absent.
+    /// Parses the value for a key as a duration in milliseconds. Anything other than a positive number is treated as
+    /// absent.
     fn millis(&self, name: &str) -> Option<u64> {
         let millis: u64 = self.get(name)?.trim().parse().ok()?;
         (millis > 0).then(|| millis.min(PRESERVED_MAX_MS))
@@ -63,13 +65,13 @@ impl Metadata {
 }
 
 impl<N: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(N, V)> for Metadata {
-    /// If a name occurs several times, its last value is kept.
+    /// If a key occurs more than once, the last value wins.
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Metadata {
         let mut sorted: Vec<Pair> = pairs
             .into_iter()
             .map(|(name, value)| (name.into(), value.into()))
             .collect();
-        // The sort is stable, so the last of several equal names stays last.
+        // The sort is stable, so the last of several equal keys stays last.
         sorted.sort_by(|a, b| a.0.cmp(&b.0));
         sorted.reverse();
         sorted.dedup_by(|later, kept| later.0 == kept.0);
@@ -100,23 +102,23 @@ impl Default for Instance {
 }
 
 impl Instance {
-    /// Whether it gets no traffic, whatever its health.
+    /// Whether the instance receives no traffic, regardless of its health.
     pub fn is_out(&self) -> bool {
         !self.enabled || self.weight <= 0.0
     }
 
-    /// Beat interval that the client asks for, ms; `None`: the server's default.
+    /// The heartbeat interval requested by the client, in milliseconds; `None` for the server default.
     pub fn beat_interval_ms(&self) -> Option<u64> {
         self.metadata.millis(preserved::BEAT_INTERVAL)
     }
 
-    /// Time without beats after which the instance is unhealthy, ms.
+    /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
     pub fn beat_timeout_ms(&self) -> u64 {
         let asked = self.metadata.millis(preserved::BEAT_TIMEOUT);
         asked.unwrap_or(BEAT_TIMEOUT_MS)
     }
 
-    /// Time without beats after which the instance is removed, ms.
+    /// Time without heartbeats after which the instance is removed, in milliseconds.
     pub fn delete_timeout_ms(&self) -> u64 {
         let asked = self.metadata.millis(preserved::DELETE_TIMEOUT);
         asked.unwrap_or(DELETE_TIMEOUT_MS)

@@ -1,7 +1,7 @@
-//! The memory that the registry takes, and the room that is left for new instances.
+//! Memory usage of the registry, and the remaining capacity for new instances.
 //!
-//! All records count, because every node holds those of all nodes. The figures are estimates, which `loadtest capacity`
-//! compares with the memory of a process.
+//! All records count, because every node stores the records of all nodes. The figures are estimates, which
+//! `loadtest capacity` compares with the actual process memory.
 
 use super::instance::Instance;
 use super::record::Body;
@@ -12,7 +12,7 @@ use super::service::Entry;
 const RECORD_BYTES: usize = 480;
 /// Memory of a service without its instances, in bytes.
 const SERVICE_BYTES: usize = 1_200;
-/// Memory of a name and a value in metadata, without their texts, in bytes.
+/// Memory overhead of a metadata entry, excluding its key and value strings, in bytes.
 const PAIR_BYTES: usize = 64;
 
 impl Registry {
@@ -21,26 +21,26 @@ impl Registry {
         self.listed.entry_bytes + self.services.len() * SERVICE_BYTES
     }
 
-    /// Sets the memory that the registry may take. Nothing is removed if it takes more.
+    /// Sets the memory limit of the registry. Nothing is evicted if usage exceeds it.
     pub fn set_bytes_max(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
     }
 
-    /// Number of further records without metadata that this node may write: as many as fit into the memory, or as many
-    /// as it lacks to have `own_min` of its own.
+    /// Returns how many more records without metadata this node may write: as many as fit within the memory limit, or
+    /// as many as it needs to own `own_min` records, whichever is greater.
     pub fn room(&self, own_min: usize) -> usize {
         let by_memory = self.bytes_max.saturating_sub(self.bytes()) / RECORD_BYTES;
         by_memory.max(own_min.saturating_sub(self.own_records()))
     }
 
-    /// Memory that [`Registry::room`] stands for, in bytes.
+    /// Returns [`Registry::room`] in bytes.
     pub fn room_bytes(&self, own_min: usize) -> usize {
         self.room(own_min) * RECORD_BYTES
     }
 }
 
 impl Entry {
-    /// Approximate memory of everything that is known about this instance.
+    /// Approximate memory usage of this entry, in bytes.
     pub(super) fn bytes(&self) -> usize {
         let records = self.records.iter().map(|record| match &record.body {
             Body::Live { instance, .. } => bytes_of(instance),

@@ -2,18 +2,18 @@
 //!
 //! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
 //! - Each node changes only its own records, so two nodes never change the same one. The [`Origin`] of a record is the
-//!   node that wrote it, and a number that rises with each start of that node's registry.
-//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A stamp is the time
-//!   of the client's operation, on a logical clock. Nodes exchange the times of their clocks and advance them to the
-//!   highest one, so stamps of different nodes can be compared.
-//! - Each node numbers its changes ([`Revision`]). A peer confirms the last number that it has received, and gets the
-//!   changes after it ([`Batch`]). Nodes also compare digests of groups of services. If one
-//!   differs, the peer gets all records of that group ([`Bucket`]).
-//! - [`Registry`] holds the records of this node and copies of those of all others. Its input is requests of clients,
-//!   the time, changes from peers, and the replicated state (persistent instances, and operators' settings:
-//!   [`Overlay`]). Its output is [`RegistryEvent`]s, and a [`View`] for each reader.
+//!   node that wrote it, plus a boot number that increases with each start of that node's registry.
+//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A stamp is the
+//!   logical timestamp of the client's operation. Nodes exchange their clock values and advance to the highest one, so
+//!   stamps from different nodes are comparable.
+//! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
+//!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
+//!   sent all records of that bucket ([`Bucket`]).
+//! - [`Registry`] contains the records of this node and replicas of those of all other nodes. Its inputs are client
+//!   requests, the time, changes from peers, and the replicated state (persistent instances and operator settings:
+//!   [`Overlay`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each reader.
 //!
-//! This module reads no clock, never waits and does no I/O. The caller passes monotonic times in milliseconds. So a
+//! This module reads no clock, never blocks and does no I/O. The caller passes monotonic times in milliseconds, so a
 //! test can simulate many nodes in one loop.
 
 mod bucket;

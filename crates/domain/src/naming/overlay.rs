@@ -1,5 +1,5 @@
-//! Settings made by operators for services, clusters and instances. They are kept apart from what clients register and
-//! are replicated through the log.
+//! Operator settings for services, clusters and instances. They are stored separately from client registrations and are
+//! replicated through the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,16 +11,17 @@ use super::instance::{Instance, Metadata};
 /// Settings of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceMetadata {
-    /// True for a service that holds ephemeral instances.
+    /// Whether the instances of the service are ephemeral.
     pub ephemeral: bool,
     /// Protection threshold: if the share of healthy instances (0 to 1) is at or below this, all are shown as healthy.
     /// 0 disables it.
     pub protect_threshold: f64,
-    /// The selector as JSON text. Only `none` has an effect, because the labels of clients are not known here.
+    /// The selector as JSON. Only `none` has an effect, because the server does not know the labels of clients.
     pub selector: Box<str>,
     /// Metadata set by the operator.
     pub metadata: Metadata,
-    /// True from an import until the service has had an instance. The settings stay meanwhile, although it is empty.
+    /// True from an import until the service gets its first instance. Until then, the settings are kept even though the
+    /// service is empty.
     pub awaits_instances: bool,
 }
 
@@ -37,20 +38,20 @@ pub struct ClusterMetadata {
     pub metadata: Metadata,
 }
 
-/// Settings of an instance. They override what the client registers and stay when it registers again. `None` keeps the
-/// client's value.
+/// Operator overrides for an instance. They take precedence over the client's registration and survive re-registration.
+/// `None` keeps the client's value.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct InstanceOverride {
     /// Replaces the client's weight.
     pub weight: Option<f64>,
     /// Replaces the client's `enabled`.
     pub enabled: Option<bool>,
-    /// Added to the client's metadata; for equal names this value is shown (Nacos 2.5
-    /// `InstanceUtil.updateInstanceMetadata`). Other names that a later version of the client adds remain visible.
+    /// Merged into the client's metadata, and takes precedence for the same key (Nacos 2.5
+    /// `InstanceUtil.updateInstanceMetadata`). Other keys that a later version of the client adds remain visible.
     pub metadata: Metadata,
-    /// When the override of `enabled` ends, milliseconds since 1970; `None`: not before an operator changes it.
+    /// Expiry of the `enabled` override, as Unix time in milliseconds; `None` if it lasts until an operator changes it.
     pub until_ms: Option<i64>,
-    /// Names of the client's metadata that readers do not see. (Nacos 2.5 reports them as removed but still shows
+    /// Keys of the client's metadata that are hidden from readers. (Nacos 2.5 reports them as removed but still returns
     /// them.)
     pub hidden: BTreeSet<Box<str>>,
 }
@@ -76,7 +77,7 @@ impl InstanceOverride {
         shown.chain(self.metadata.iter()).collect()
     }
 
-    /// These settings after a change.
+    /// Returns these overrides with a patch applied.
     pub fn patched(&self, patch: &OverridePatch) -> InstanceOverride {
         let mut hidden = self.hidden.clone();
         let metadata = match &patch.metadata {
@@ -108,7 +109,7 @@ impl InstanceOverride {
         }
     }
 
-    /// Total length of all names and values, in bytes.
+    /// Total length of all keys and values, in bytes.
     pub fn text_bytes(&self) -> usize {
         let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
         pairs.sum::<usize>() + self.hidden.iter().map(|name| name.len()).sum::<usize>()
@@ -122,9 +123,9 @@ pub struct OverridePatch {
     pub weight: Option<f64>,
     /// The new value of `enabled`.
     pub enabled: Option<bool>,
-    /// When the override of `enabled` ends, milliseconds since 1970.
+    /// Expiry of the `enabled` override, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
-    /// The change is made only if the present override has ended by this time, milliseconds since 1970.
+    /// The patch applies only if the current override has expired by this Unix time in milliseconds.
     pub over_ms: Option<i64>,
     /// The change to the metadata.
     pub metadata: MetadataPatch,
@@ -136,18 +137,18 @@ pub enum MetadataPatch {
     /// No change.
     #[default]
     Keep,
-    /// Replaces the metadata and shows hidden names again.
+    /// Replaces the metadata and unhides all keys.
     Set(Metadata),
-    /// Adds these names or replaces their values.
+    /// Adds these keys or replaces their values.
     Merge(Metadata),
-    /// Hides these names from readers, whether the client or an operator has set them.
+    /// Hides these keys from readers, whether the client or an operator set them.
     Remove(BTreeSet<Box<str>>),
 }
 
 /// All settings of a service, its clusters and its instances.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Overlay {
-    /// Settings of the service; `None` for one that was only created by registrations.
+    /// Settings of the service; `None` if it was created implicitly by a registration.
     pub service: Option<ServiceMetadata>,
     /// Settings of its clusters, by name.
     pub clusters: BTreeMap<Arc<str>, ClusterMetadata>,

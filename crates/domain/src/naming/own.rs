@@ -1,4 +1,4 @@
-//! The records that this node writes.
+//! The records that this node owns and writes.
 
 use std::collections::BTreeSet;
 
@@ -87,7 +87,7 @@ impl Registry {
             }),
         };
         let revision = self.changes.written(id, before.map(|record| record.revision));
-        // If the stamp is unchanged, a timer caused this write. That is not a sign of life of the client.
+        // If the stamp is unchanged, a timer caused this write, so it does not count as client activity.
         let heard_ms = match before {
             Some(record) if record.stamp == stamp => record.heard_ms,
             _ => now_ms,

@@ -1,7 +1,7 @@
-//! The keys of this node's records by id. Timers, the order of changes and connections refer to records by id, so that
-//! each key is stored once.
+//! The keys of this node's records, indexed by ID. Timers, the changelog and connections refer to records by ID, so
+//! each key is stored only once.
 //!
-//! The keys lie in blocks. A single list would be copied whenever it doubles, while the registry is locked.
+//! The keys are stored in blocks. A single vector would be copied under the registry lock whenever it doubles.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +10,13 @@ use super::record::RecordKey;
 /// Number of keys in a full block.
 const BLOCK_KEYS: usize = 4_096;
 
-/// Identifies a record of this node in four bytes. The id is valid as long as the record exists; afterwards it may be
-/// given to another record.
+/// Identifies a record of this node in four bytes. The ID is valid while the record exists and may be reused
+/// afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct RecordId(pub(super) u32);
 
 impl RecordId {
-    /// Used in copies of other nodes' records, which have no id here.
+    /// Used in replicas of other nodes' records, which have no local ID.
     pub(super) const NONE: RecordId = RecordId(u32::MAX);
 
     fn block(self) -> usize {
@@ -36,11 +36,11 @@ pub(super) struct OwnKeys {
     len: usize,
 }
 
-/// A block without keys has no memory.
+/// A block of key slots. An empty block has no allocation.
 #[derive(Debug, Default)]
 struct Block {
     slots: Vec<Option<RecordKey>>,
-    /// Ids of the slots without a key.
+    /// IDs of the free slots.
     free: Vec<RecordId>,
 }
 
@@ -57,7 +57,7 @@ impl OwnKeys {
             self.blocks.push(Block::default());
             self.blocks.len() - 1
         });
-        // Cannot panic: blocks are never removed, and a free id has its slot.
+        // Cannot panic: blocks are never removed, and every free ID has a slot.
         let block = &mut self.blocks[number];
         let id = block.free.pop().unwrap_or_else(|| {
             let next = number * BLOCK_KEYS + block.slots.len();
@@ -90,7 +90,7 @@ impl OwnKeys {
         self.blocks.get(id.block())?.slots.get(id.slot())?.as_ref()
     }
 
-    /// Number of slots that memory is allocated for.
+    /// Returns the number of allocated slots.
     #[cfg(test)]
     pub(super) fn room(&self) -> usize {
         self.blocks.iter().map(|block| block.slots.capacity()).sum()

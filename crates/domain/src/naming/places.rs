@@ -1,9 +1,9 @@
 //! Instances with the same address in several clusters of a service.
 //!
-//! In Nacos an HTTP client is identified by its address and has one instance in a service. Registering it in another
-//! cluster moves it there, and a deregistration without a cluster removes it wherever it is (nacos-protocol.md,
-//! "Data"). Here the cluster is a part of the instance's key, because a gRPC connection may register the same address
-//! in several clusters. The functions below apply the rule of Nacos to HTTP clients.
+//! In Nacos, an HTTP client is identified by its address and has one instance per service. Registering in another
+//! cluster moves the instance, and a deregistration without a cluster removes it from any cluster (nacos-protocol.md,
+//! "Data"). In rnacos, the cluster is part of the instance key, because a gRPC connection may register the same address
+//! in several clusters. This module applies the Nacos rule to HTTP clients.
 
 use crate::model::{Endpoint, ServiceKey, address};
 
@@ -12,9 +12,9 @@ use super::registry::{BEAT_HELD_OFF_MS, Kind, Registry, RegistryEvent};
 use super::service::Entry;
 
 impl Registry {
-    /// Finds the instances of an address when the client has not named a cluster: the one at `there` if it exists,
-    /// otherwise those in any other cluster of the service. Only instances of the given kind count, and of the
-    /// ephemeral ones only those kept alive by beats. Never empty: if nothing is found, the result is `there`.
+    /// Finds the instances at an address when the client did not specify a cluster: the one at `there` if it exists,
+    /// otherwise those in the other clusters of the service. Only instances of the given kind match, and ephemeral ones
+    /// only if they are kept alive by heartbeats. Returns `there` if nothing matches, so the result is never empty.
     pub fn wherever(&self, service: &ServiceKey, there: &Endpoint, kind: Kind) -> Vec<Endpoint> {
         let is_of_kind = |entry: &Entry| match kind {
             Kind::Ephemeral => {
@@ -36,8 +36,8 @@ impl Registry {
         }
     }
 
-    /// Finds the instance of an address, whatever keeps it alive: at `there` or else in another cluster of the service.
-    /// If nothing is found, the result is `there`.
+    /// Finds the instance at an address, regardless of how it is kept alive: at `there`, or else in another cluster of
+    /// the service. Returns `there` if nothing matches.
     pub fn place_of(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         if self.instance(service, there).is_some() {
             return there.clone();
@@ -47,9 +47,9 @@ impl Registry {
         found.unwrap_or(there).clone()
     }
 
-    /// Finds the instance that a beat belongs to. It may be registered in another cluster than the one named in the
-    /// beat. An instance that was deregistered a moment ago is found too, so that a late beat does not create it again.
-    /// If nothing is found, the result is `there`.
+    /// Finds the instance that a heartbeat belongs to, which may be in a different cluster than the heartbeat
+    /// specifies. Recently deregistered instances also match, so that a late heartbeat does not recreate them. Returns
+    /// `there` if nothing matches.
     pub fn beaten(&self, now_ms: u64, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         let is_live = |entry: &Entry| entry.winner().is_some_and(Record::is_live);
         if self.entry(service, there).is_some_and(is_live) {
@@ -75,10 +75,10 @@ impl Registry {
         persistent.map(|(endpoint, _)| endpoint.clone()).collect()
     }
 
-    /// Deregisters an instance for an HTTP client, even if it is not known here. Registrations by gRPC connections stay
-    /// (nacos-protocol.md, "When something fails"). If a tombstone has to be written, it hides those as well; each of
-    /// their connections is then asked to prove that its client is alive ([`RegistryEvent::Covered`]), on this node and
-    /// on others.
+    /// Deregisters an instance for an HTTP client, even if this node does not know it. Registrations by gRPC
+    /// connections are kept (nacos-protocol.md, "When something fails"). If a tombstone must be written, it hides those
+    /// too; each affected connection, on any node, is then probed to confirm that its client is alive
+    /// ([`RegistryEvent::Covered`]).
     pub fn leave(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
         let me = self.me;
         let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
@@ -119,9 +119,9 @@ impl Registry {
         }
     }
 
-    /// Entries with the same address in other clusters. The cost depends on their number and not on the size of the
-    /// service, since endpoints are sorted by address first. Only for an IPv6 address all entries are visited: its other
-    /// spellings count too, and can be anywhere.
+    /// Returns the entries with the same address in other clusters. Endpoints are sorted by address first, so the cost
+    /// depends on the number of matches and not on the size of the service. An IPv6 address requires a full scan,
+    /// because its other spellings also match and can sort anywhere.
     fn in_other_clusters<'a>(
         &'a self,
         service: &ServiceKey,

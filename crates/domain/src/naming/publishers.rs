@@ -1,4 +1,4 @@
-//! Lists who keeps each instance registered, for operators.
+//! Lists the publishers of each instance, for operators.
 
 use std::sync::Arc;
 
@@ -7,26 +7,26 @@ use super::registry::Registry;
 use super::stamp::Stamp;
 use crate::model::{Endpoint, ServiceKey};
 
-/// Who keeps an instance registered.
+/// The source that keeps an instance registered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Publisher {
-    /// An HTTP client that sends beats to any node.
+    /// An HTTP client that sends heartbeats to any node.
     Beats,
-    /// A gRPC connection to this node or another, by its id.
+    /// A gRPC connection to any node, identified by its ID.
     Connection(Arc<str>),
     /// The replicated state.
     Persistent,
 }
 
 impl Registry {
-    /// The visible instances of a service, each with everyone who keeps it registered and the stamp of their last
-    /// registration. An instance has several publishers while its client moves from one connection to another.
+    /// Returns the visible instances of a service, each with all its publishers and the stamps of their last
+    /// registrations. An instance has several publishers while its client moves from one connection to another.
     pub fn publishers(&self, service: &ServiceKey) -> impl Iterator<Item = (&Endpoint, Publisher, Stamp)> {
         let found = self.services.get(service);
         let content = found.map(|service| service.content).unwrap_or_default();
         let entries = found.into_iter().flat_map(|service| &service.entries);
         entries.flat_map(move |(endpoint, entry)| {
-            // Instances hidden by a tombstone are left out.
+            // Skip instances that are hidden by a tombstone.
             let lives = entry.winner().is_some_and(|winner| winner.is_live());
             let records = entry
                 .records

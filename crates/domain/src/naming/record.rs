@@ -1,4 +1,4 @@
-//! What one node reports about one instance.
+//! Records: the state of one instance as reported by one node.
 
 use std::sync::Arc;
 
@@ -11,27 +11,27 @@ use super::stamp::Stamp;
 /// Initial capacity of the buffer for the digest of a record. Nearly all records fit.
 const DIGESTED_BYTES: usize = 320;
 
-/// One run of a node, from a start of its registry to the next. Only this run changes records with this origin, so each
-/// record has one writer and conflicts are impossible. A restarted node does not continue the records of its previous
-/// run.
+/// One run of a node, from one start of its registry to the next. Only that run changes records with this origin, so
+/// each record has a single writer and cannot conflict. A restarted node does not take ownership of the records of its
+/// previous run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Origin {
-    /// Id of the node.
+    /// ID of the node.
     pub node: u64,
     /// Increases with every start of the registry on that node.
     pub boot: u64,
 }
 
-/// Number of a change, counted from 1 for each origin. No two changes of an origin have the same number.
+/// Sequence number of a change. It starts at 1 and is unique per origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
-/// What keeps a record alive.
+/// The source that keeps a record alive.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Owner {
-    /// Beats over HTTP. Tombstones have this owner as well.
+    /// Heartbeats over HTTP. Tombstones also have this owner.
     Beats,
-    /// A gRPC connection to the origin, by its id. The record is removed when the connection ends.
+    /// A gRPC connection to the origin, identified by its ID. The record is removed when the connection closes.
     Connection(Arc<str>),
 }
 
@@ -42,7 +42,7 @@ pub struct RecordKey {
     pub service: ServiceKey,
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
-    /// What keeps the record alive.
+    /// The source that keeps the record alive.
     pub owner: Owner,
 }
 
@@ -51,39 +51,40 @@ pub struct RecordKey {
 pub enum Body {
     /// The instance is registered.
     Live {
-        /// What its client registered.
+        /// The settings that the client registered.
         instance: Arc<Instance>,
-        /// True while beats arrive in time, or as its client has set it.
+        /// True while heartbeats arrive on time, or the value that the client set.
         healthy: bool,
     },
-    /// The instance was deregistered. This hides every record of it with a lower stamp.
+    /// The instance was deregistered. Hides all of its records that have a lower stamp.
     Tombstone {
-        /// Minimum time for which the tombstone is kept, ms. It must exceed the time for which a hidden record can live
-        /// on a node that has not received the tombstone.
+        /// Minimum retention of the tombstone, in milliseconds. It must exceed the lifetime of a hidden record on a
+        /// node that has not received the tombstone.
         keep_ms: u64,
     },
 }
 
-/// What one node reports about one instance.
+/// The state of one instance as reported by one node.
 #[derive(Clone, Debug)]
 pub struct Record {
     /// The node that wrote the record.
     pub origin: Origin,
-    /// Index of the record on the node that wrote it; [`RecordId::NONE`] in a copy.
+    /// ID of the record on the node that wrote it; [`RecordId::NONE`] in a replica.
     pub(super) id: RecordId,
-    /// What keeps the record alive.
+    /// The source that keeps the record alive.
     pub owner: Owner,
-    /// Of several records of one instance, the one with the highest stamp is valid. Only operations of clients draw a
-    /// new stamp, never a timer: otherwise marking an instance unhealthy here could override a newer beat on another
-    /// node.
+    /// Among the records of one instance, the one with the highest stamp wins. Only client operations allocate a new
+    /// stamp, never timers. Otherwise, marking an instance unhealthy on this node could override a newer heartbeat on
+    /// another node.
     pub stamp: Stamp,
-    /// Number of the last change of the record, whatever caused it.
+    /// Revision of the last change to the record, regardless of its cause.
     pub revision: Revision,
     /// The content.
     pub body: Body,
-    /// When this node received the last sign of life, or the tombstone; monotonic ms of this node.
+    /// Monotonic time at which this node saw the last client activity or received the tombstone, in milliseconds.
     pub heard_ms: u64,
-    /// When the valid timer of an own record fires, monotonic ms. Timers that fire at other times are outdated.
+    /// For a record owned by this node, the monotonic time at which its current timer fires, in milliseconds. Timers
+    /// that fire at other times are stale.
     pub timer_ms: u64,
 }
 
@@ -93,16 +94,16 @@ impl Record {
         matches!(self.body, Body::Live { .. })
     }
 
-    /// Sort key of the records of one instance: the highest one is valid. The order is the same on every node.
+    /// Returns the key that orders the records of one instance; the highest wins. The order is the same on every node.
     pub fn rank(&self) -> (Stamp, Origin, &Owner) {
         (self.stamp, self.origin, &self.owner)
     }
 
-    /// Hash of everything in the record that is replicated.
+    /// Hashes all replicated fields of the record.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
-        // The bytes are gathered first, because hashing piece by piece costs five times as much.
+        // Buffer the bytes first, because incremental hashing costs five times as much.
         let mut bytes = Vec::with_capacity(DIGESTED_BYTES);
-        // Each string is preceded by its length, so that different lists of strings never give the same bytes.
+        // Length-prefix each string, so that different lists of strings never produce the same bytes.
         let mut text = |text: &str| {
             bytes.extend_from_slice(&(text.len() as u64).to_le_bytes());
             bytes.extend_from_slice(text.as_bytes());

@@ -1,4 +1,4 @@
-//! Everything that this node knows about services: its own records and copies of those of other nodes.
+//! The service registry of this node: its own records and replicas of the records of other nodes.
 
 mod listed;
 mod reads;
@@ -24,44 +24,44 @@ use super::service_table::{Seeded, ServiceTable};
 use super::stamp::{Clocks, Stamp};
 use super::wheel::Wheel;
 
-/// Time for which a tombstone is kept beyond the delete timeout of the instance that it hides, ms.
+/// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
 const TOMBSTONE_EXTRA_MS: u64 = 60_000;
-/// Above this number of tombstones, deregistering an instance that is unknown here writes no more of them. Otherwise a
-/// client could fill the memory by deregistering invented names.
+/// Above this number of tombstones, deregistering an unknown instance writes no tombstone. Otherwise a client could
+/// exhaust memory by deregistering arbitrary names.
 const BLIND_TOMBSTONES_MAX: usize = 10_000;
-/// After a deregistration, a full beat does not create the instance again for this time, ms: the beat may have been
-/// sent before the deregistration.
+/// How long after a deregistration a full heartbeat does not recreate the instance, in milliseconds. The heartbeat may
+/// have been sent before the deregistration.
 pub(super) const BEAT_HELD_OFF_MS: u64 = 10_000;
 
-/// Something that other parts of the server may have to react to; read with [`Registry::take_events`].
+/// An event for other parts of the server; drained with [`Registry::take_events`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegistryEvent {
-    /// What readers see of a service has changed.
+    /// The visible state of a service has changed.
     Changed {
         /// The service.
         service: ServiceKey,
         /// New stamp of the service.
         stamp: Stamp,
     },
-    /// A service has got its first instance.
+    /// A service has gained its first instance.
     Appeared(ServiceKey),
     /// A service has lost its last instance.
     Vanished {
         /// The service.
         service: ServiceKey,
-        /// True if somebody has deregistered the instance, false if its beats or its connection have ended.
+        /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed.
         is_deregistered: bool,
-        /// Address of that instance.
+        /// Address of the last instance.
         last: Endpoint,
     },
-    /// An application has registered at the address of its copy, or has left it to the copy. Readers see no difference.
+    /// A registration has replaced the copy at the same address, or the reverse. Readers see no difference.
     Replaced(ServiceKey),
-    /// Another node reports the deregistration of an instance that a connection of this node keeps alive. If the client
-    /// proves after this event that it is alive, [`Registry::reassert`] registers the instance again.
+    /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
+    /// that it is alive, [`Registry::reassert`] registers the instance again.
     Covered(Arc<str>),
 }
 
-/// The kind of instances that a service holds.
+/// The kind of instances in a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Kept alive by their clients.
@@ -71,7 +71,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Maps the `ephemeral` flag of the API.
+    /// Converts the `ephemeral` flag of the API.
     pub fn of(ephemeral: bool) -> Kind {
         match ephemeral {
             true => Kind::Ephemeral,
@@ -80,40 +80,39 @@ impl Kind {
     }
 }
 
-/// Error: the service holds instances of the other kind.
+/// Error returned when the service contains instances of the other kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("service {service} has {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
 pub struct WrongKind {
     /// The service.
     pub service: ServiceKey,
-    /// The kind that it holds.
+    /// The kind of instances that the service contains.
     pub holds: Kind,
 }
 
-/// A timer for a record that beats keep alive, or for the tombstone in its place.
+/// A timer for a heartbeat-based record, or for the tombstone that replaced it.
 #[derive(Debug)]
 pub(super) struct Timer {
-    /// The record to check. Its id may have been given to another record in the meantime; checking that one is
-    /// harmless.
+    /// The record to check. Its ID may have been reused since; checking the new record is harmless.
     pub(super) record: RecordId,
     /// When the timer fires. It is valid only if [`Record::timer_ms`] has the same value.
     pub(super) at_ms: u64,
 }
 
-/// Result of a beat.
+/// The result of a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Beat {
     /// The instance is registered.
     Taken {
-        /// Time until the next beat that the client is asked for, ms.
+        /// The heartbeat interval to return to the client, in milliseconds.
         interval_ms: u64,
     },
-    /// There is no such instance, and the beat has too little information to register it.
+    /// The instance does not exist, and the heartbeat has too little information to register it.
     Unknown,
 }
 
-/// The registry. It reads no clock, never waits and does no I/O. Callers pass the monotonic time in milliseconds, which
-/// must never decrease.
+/// The service registry. It reads no clock, never blocks and does no I/O. Callers pass the monotonic time in
+/// milliseconds, which must never decrease.
 #[derive(Debug)]
 pub struct Registry {
     pub(super) me: Origin,
@@ -134,7 +133,7 @@ pub struct Registry {
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
     pub(super) is_alone: bool,
-    /// Every member has confirmed the changes of this node up to this revision.
+    /// Every member has acknowledged the changes of this node up to this revision.
     pub(super) confirmed_by_all: Revision,
     /// Number of tombstones written by this node.
     pub(super) tombstones: usize,
@@ -146,20 +145,20 @@ pub struct Registry {
     pub(super) bytes_max: usize,
 }
 
-/// What a client registers.
+/// The data of a client's registration.
 #[derive(Clone, Debug)]
 pub struct Registration {
     /// Weight, metadata and the other settings of the instance.
     pub instance: Instance,
     /// Whether the client reports the instance as healthy.
     pub healthy: bool,
-    /// The highest stamp of the instance that a forwarding node knows. The new record must rank above it, because that
-    /// node may know of a deregistration that has not arrived here.
+    /// The highest stamp of the instance known to the forwarding node. The new record must rank above it, because that
+    /// node may know of a deregistration that has not reached this node.
     pub above: Stamp,
 }
 
 impl Registration {
-    /// A registration that no other node has forwarded.
+    /// Creates a registration that was not forwarded by another node.
     fn new(instance: Instance, healthy: bool) -> Registration {
         Registration {
             instance,
@@ -194,23 +193,23 @@ impl Registry {
         }
     }
 
-    /// Sets whether the cluster has no other nodes. If it has, they may hold older records of an instance that is
-    /// deregistered here, and tombstones must be kept for longer.
+    /// Sets whether this is the only node. Other nodes may have older records of an instance that this node
+    /// deregisters, so a multi-node cluster must keep tombstones longer.
     pub fn set_alone(&mut self, is_alone: bool) {
         self.is_alone = is_alone;
     }
 
-    /// Events since the last call, in order.
+    /// Drains the events since the last call, in order.
     pub fn take_events(&mut self) -> Vec<RegistryEvent> {
         std::mem::take(&mut self.events)
     }
 
-    // Operations of clients.
+    // Client operations.
 
     /// Registers an instance or updates it.
     ///
     /// # Errors
-    /// The service holds persistent instances.
+    /// The service contains persistent instances.
     pub fn register(
         &mut self,
         now_ms: u64,
@@ -229,10 +228,10 @@ impl Registry {
         )
     }
 
-    /// As [`Registry::register`], for a request that another node has forwarded.
+    /// Like [`Registry::register`], for a request forwarded by another node.
     ///
     /// # Errors
-    /// As for [`Registry::register`].
+    /// Same as [`Registry::register`].
     pub fn register_over(
         &mut self,
         now_ms: u64,
@@ -268,7 +267,7 @@ impl Registry {
         let wins = |record: &&Record| record.origin == self.me && record.owner == *owner;
         let winner = entry.and_then(Entry::winner).filter(wins);
         if winner.is_some_and(|record| record.body == body && record.stamp >= above) {
-            // The client repeats a registration; only the time of its last sign of life changes.
+            // The registration is unchanged, so only update the time of the last activity.
             return self.touch(now_ms, service, endpoint, owner);
         }
         self.clocks.records.hear(now_ms, Stamp(above.0.saturating_add(1)));
@@ -279,7 +278,7 @@ impl Registry {
     /// Replaces all instances that a connection has registered in a service by this set.
     ///
     /// # Errors
-    /// The service holds persistent instances; nothing is changed.
+    /// The service contains persistent instances; nothing is changed.
     pub fn register_set(
         &mut self,
         now_ms: u64,
@@ -304,8 +303,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Deregisters an instance and hides the records that other nodes have of it. False if it is not known here. A
-    /// tombstone is written even then, because another node may know the instance.
+    /// Deregisters an instance and hides its records on other nodes. Returns false if this node does not know the
+    /// instance. A tombstone is written even then, because another node may know it.
     pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let me = self.me;
         let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
@@ -337,7 +336,7 @@ impl Registry {
             Body::Tombstone { .. } => None,
         });
         let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_EXTRA_MS;
-        // Without other nodes, the tombstone is only needed against beats of this instance that were sent before.
+        // On a single node, the tombstone only has to block heartbeats that are already in flight.
         let keep_ms = match self.is_alone {
             true => BEAT_HELD_OFF_MS,
             false => keep_ms.min(TOMBSTONE_MAX_MS),
@@ -356,7 +355,7 @@ impl Registry {
         known
     }
 
-    /// Handles a beat. `full` is the instance as described by a full beat; a light beat has no description.
+    /// Handles a heartbeat. `full` is the instance described by a full heartbeat; a light heartbeat has no description.
     pub fn beat(
         &mut self,
         now_ms: u64,
@@ -405,12 +404,12 @@ impl Registry {
         answer
     }
 
-    /// Removes everything that a connection has registered, after it has ended.
+    /// Removes all instances that a closed connection had registered.
     pub fn disconnect(&mut self, now_ms: u64, connection: &Arc<str>) {
         let _all = self.disconnect_some(now_ms, connection, usize::MAX);
     }
 
-    /// As [`Registry::disconnect`], for at most `count_max` instances. True if more are left.
+    /// Like [`Registry::disconnect`], but removes at most `count_max` instances. Returns true if more remain.
     pub fn disconnect_some(&mut self, now_ms: u64, connection: &Arc<str>, count_max: usize) -> bool {
         let Some(kept) = self.connections.get(connection) else {
             return false;
@@ -432,8 +431,8 @@ impl Registry {
         more
     }
 
-    /// Registers the instances of a connection again where tombstones of other nodes hide them. To be called when the
-    /// connection has proved that its client is alive.
+    /// Re-registers the instances of a connection that are hidden by tombstones from other nodes. Call this after the
+    /// client has proved that it is alive.
     pub fn reassert(&mut self, now_ms: u64, connection: &Arc<str>) {
         let owner = Owner::Connection(Arc::clone(connection));
         for id in self.connections.get(connection).cloned().unwrap_or_default() {

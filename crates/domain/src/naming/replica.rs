@@ -1,10 +1,10 @@
-//! Copies of other nodes' records, and the changes that are sent to keep them up to date.
+//! Replicas of other nodes' records, and the changes that keep them up to date.
 //!
-//! For each origin, the *floor* is the revision up to which all changes are known. A batch holds the changes between
-//! two revisions. It is applied if it begins at or below the floor, and then raises the floor. If it begins above, it
-//! is refused, and the sender starts again from the floor. A change at or below the floor for a record that the copy
-//! does not have is ignored: that record was removed in the meantime, and a late message must not bring it back. If the
-//! origin has forgotten a removal, or if digests differ, a whole bucket of services is replaced (`bucket`).
+//! For each origin, the *floor* is the revision up to which all changes are known. A batch contains the changes between
+//! two revisions. A batch that starts at or below the floor is applied and raises the floor. One that starts above it
+//! is rejected, and the sender restarts from the floor. A change at or below the floor is ignored if the replica does
+//! not have the record: the record has since been removed, and a late message must not resurrect it. If the origin has
+//! discarded a removal, or if digests differ, an entire bucket of services is replaced (`bucket`).
 
 use std::sync::Arc;
 
@@ -18,31 +18,31 @@ use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
 use super::stamp::Stamp;
 
-/// What this node knows of another node's records.
+/// The replication state of another node's records.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     pub(super) floor: Revision,
-    /// The newest change of any record held here. It is above the floor if it arrived ahead of other changes.
+    /// The newest revision of any replicated record. It is above the floor if that change arrived out of order.
     newest: Revision,
     pub(super) digest: Digest,
     pub(super) records: usize,
-    /// Set while the records are being removed step by step: the next bucket, and the former floor. The floor itself is
-    /// 0 during that time, so that a missing record is not taken for a removed one.
+    /// Set while the records are being removed incrementally: the next bucket and the previous floor. The floor itself
+    /// is 0 meanwhile, so that a missing record is not mistaken for a removed one.
     pub(super) dropping: Option<(usize, Revision)>,
 }
 
 /// Progress of [`Registry::drop_origin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dropped {
-    /// Nothing is left.
+    /// All records are removed.
     All,
-    /// More is left; call it again soon.
+    /// Records remain; call again soon.
     More,
-    /// Only tombstones that still hide a record are left; call it again later.
+    /// Only tombstones that still hide a record remain; call again later.
     Covering,
 }
 
-/// Once this number of records was removed, the call ends after the present bucket. Each record takes about 3 µs.
+/// After removing this many records, a call stops at the end of the current bucket. Each record takes about 3 µs.
 const DROP_COUNT: usize = 1_000;
 
 /// One change of a record, as sent to peers.
@@ -50,7 +50,7 @@ const DROP_COUNT: usize = 1_000;
 pub struct Delta {
     /// The record.
     pub key: RecordKey,
-    /// Number of the change.
+    /// Revision of the change.
     pub revision: Revision,
     /// The new content; `None` if the record was removed.
     pub written: Option<(Stamp, Body)>,
@@ -58,20 +58,20 @@ pub struct Delta {
     pub service_stamp: Stamp,
 }
 
-/// Changes of one origin between two revisions. Changes that a later one has replaced are left out.
+/// The changes of one origin between two revisions. Superseded changes are omitted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Batch {
     /// The node that made the changes.
     pub origin: Origin,
-    /// All changes are after this revision.
+    /// Exclusive lower bound of the revisions.
     pub from: Revision,
-    /// All changes are up to this revision.
+    /// Inclusive upper bound of the revisions.
     pub through: Revision,
     /// Sorted by revision.
     pub deltas: Vec<Delta>,
 }
 
-/// Why a batch was refused.
+/// The reason why a batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchRefused {
     /// Earlier changes are missing; the sender must start from the floor.
@@ -86,7 +86,7 @@ pub enum BatchRefused {
 }
 
 impl Registry {
-    /// This node as an origin.
+    /// Returns the origin of this node.
     pub fn me(&self) -> Origin {
         self.me
     }
@@ -101,8 +101,8 @@ impl Registry {
         &self.digest
     }
 
-    /// This node's changes after `known`, at most `count_max`. `None` if removals after it have been forgotten; whole
-    /// buckets must then be sent.
+    /// Returns at most `count_max` changes of this node after `known`. Returns `None` if later removals have been
+    /// discarded, in which case entire buckets must be sent.
     pub fn batch(&self, known: Revision, count_max: usize) -> Option<Batch> {
         let mut through = self.changes.newest();
         let mut deltas = room(known, through, count_max);
@@ -131,9 +131,9 @@ impl Registry {
         })
     }
 
-    /// Records that this node last wrote after `from` and not after `through`, at most `count_max`. For a peer that has
-    /// no records of this node yet: it gets changes and removals that happen in the meantime by [`Registry::batch`],
-    /// starting from `through`.
+    /// Returns at most `count_max` records that this node last wrote after `from` and up to `through`. Used for the
+    /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::batch`], starting at
+    /// `through`.
     pub fn written_batch(&self, from: Revision, mut through: Revision, count_max: usize) -> Batch {
         let mut deltas = room(from, through, count_max);
         for (revision, id) in self.changes.written_within(from, through) {
@@ -152,7 +152,7 @@ impl Registry {
         }
     }
 
-    /// The present content of an own record.
+    /// Returns the current content of a record owned by this node.
     fn own_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
@@ -165,7 +165,7 @@ impl Registry {
         delta_of(key, revision, service, record)
     }
 
-    /// All changes of an origin up to this revision are known here.
+    /// Returns the revision up to which this node has all changes of an origin.
     pub fn known(&self, origin: Origin) -> Revision {
         if origin == self.me {
             return self.changes.newest();
@@ -174,7 +174,7 @@ impl Registry {
         copies.map(|copies| copies.floor).unwrap_or_default()
     }
 
-    /// The newest change of an origin that is known here, even if earlier ones are missing. Never below
+    /// Returns the newest known revision of an origin, even if earlier ones are missing. Never below
     /// [`Registry::known`].
     pub fn newest_of(&self, origin: Origin) -> Revision {
         let copies = self
@@ -185,7 +185,7 @@ impl Registry {
         newest.max(self.known(origin))
     }
 
-    /// Other origins whose records are held here, each with its floor and number of records.
+    /// Returns the other origins whose records this node replicates, each with its floor and record count.
     pub fn origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
         let copies = self.copies.iter();
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
@@ -220,9 +220,8 @@ impl Registry {
         Ok(copies.floor)
     }
 
-    /// This node's record of an instance that beats keep alive, or its tombstone. It is the answer to a node that
-    /// forwarded an operation: that node can show the result to its client before it receives the change with all
-    /// others.
+    /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded
+    /// operation, so that the forwarding node can show the result to its client before regular replication delivers it.
     pub fn record_of(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
         let record = self.own_record(service, endpoint, &Owner::Beats)?;
         let key = RecordKey {
@@ -233,9 +232,9 @@ impl Registry {
         Some(self.delta(key, record.revision, Some(record)))
     }
 
-    /// Applies a [`Registry::record_of`] of another node ahead of its other changes, if that node is known here. The same
-    /// change arrives again with a batch. Until then it is offered to other nodes as a change beyond the floor
-    /// ([`Registry::newest_of`]), so that copies do not differ if the origin fails before it has sent the change.
+    /// Applies a [`Registry::record_of`] from another node ahead of its other changes, if that node is known. The same
+    /// change arrives again in a batch. Until then, it is offered to other nodes as a change above the floor
+    /// ([`Registry::newest_of`]), so that replicas do not diverge if the origin fails before sending it.
     pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: Delta) {
         let Some(copies) = self
             .copies
@@ -250,7 +249,8 @@ impl Registry {
         });
     }
 
-    /// To be called after every bucket of an origin was replaced by one that includes the changes up to `through`.
+    /// Completes a full sync. Call this after every bucket of an origin was replaced with data that includes the
+    /// changes up to `through`.
     pub fn replaced_all(&mut self, origin: Origin, through: Revision) {
         if self.admit(origin).is_err() {
             return;
@@ -261,8 +261,8 @@ impl Registry {
         copies.floor = copies.floor.max(through);
     }
 
-    /// Removes the records of another origin that has left for good or was restarted. A tombstone stays as long as it
-    /// hides a record. Many records are removed in several calls.
+    /// Removes the records of another origin that has left permanently or has restarted. A tombstone is kept while it
+    /// hides a record. Large numbers of records take several calls.
     pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> Dropped {
         if origin == self.me {
             return Dropped::All;
@@ -308,13 +308,13 @@ impl Registry {
         count
     }
 
-    /// Services whose content has changed for readers since the last call, each once with its stamp. Empty if there are
-    /// no other nodes.
+    /// Drains the services that have changed visibly since the last call, each once with its stamp. Empty on a single
+    /// node.
     ///
-    /// Each node takes stamps from its own clock, which may be ahead of others. Take two changes of a service in quick
-    /// succession: another node may show the first one with a higher stamp than the node that made both gives to the
-    /// second. A client that switches from that node to this one would take the second change for outdated and ignore
-    /// it. Nodes therefore exchange their stamps, and each raises its own to the highest.
+    /// Each node allocates stamps from its own clock, which may be ahead of others. If a service changes twice in quick
+    /// succession, a peer may serve the first change with a higher stamp than the originating node assigns to the
+    /// second. A client that switches from the peer to the originating node would ignore the second change as stale. So
+    /// nodes exchange their stamps, and each raises its own to the highest.
     pub fn take_restamped(&mut self) -> Vec<(ServiceKey, Stamp)> {
         let services = std::mem::take(&mut self.restamped);
         let stamped = services.into_iter().filter_map(|key| {
@@ -325,7 +325,7 @@ impl Registry {
         stamped.collect()
     }
 
-    /// A peer has shown a service with this stamp; this node raises its own at least to it.
+    /// Raises the stamp of a service to at least the stamp that a peer has served.
     pub fn raise_to(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
         self.clocks.lists.hear(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service) {
@@ -344,7 +344,7 @@ impl Registry {
         tombstone && entry.records.iter().any(Record::is_live)
     }
 
-    /// Every member has confirmed the changes of this node up to this revision.
+    /// Records that every member has acknowledged the changes of this node up to this revision.
     pub fn confirmed(&mut self, by_all: Revision) {
         self.confirmed_by_all = self.confirmed_by_all.max(by_all);
         self.changes.confirmed(self.confirmed_by_all);
@@ -357,8 +357,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Applies a change to the copy of another node's record if `is_news` returns true. Its arguments are the revision
-    /// of the copy, if there is one, and the revision of the change.
+    /// Applies a change to the replica of another node's record if `is_news` returns true. `is_news` receives the
+    /// revision of the replica, if any, and the revision of the change.
     pub(super) fn write_copy(
         &mut self,
         now_ms: u64,
@@ -444,7 +444,7 @@ impl Registry {
     }
 }
 
-/// A record as a change; a removal if there is no record.
+/// Converts a record to a delta, or to a removal if there is no record.
 fn delta_of(key: RecordKey, revision: Revision, service: Option<&Service>, record: Option<&Record>) -> Delta {
     Delta {
         key,
@@ -454,10 +454,10 @@ fn delta_of(key: RecordKey, revision: Revision, service: Option<&Service>, recor
     }
 }
 
-/// Maximum capacity reserved in advance. Batches that are sent never have more changes.
+/// Maximum preallocated capacity. Batches sent to peers never contain more changes.
 const ROOM: usize = 256;
 
-/// Reserves space for the changes between two revisions, because a growing vector would copy them repeatedly.
+/// Preallocates space for the changes between two revisions, to avoid repeated reallocation.
 fn room(from: Revision, through: Revision, count_max: usize) -> Vec<Delta> {
     let most = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(ROOM);
     Vec::with_capacity(most.min(count_max).min(ROOM))

@@ -1,5 +1,5 @@
-//! The part of the registry that comes from the replicated state: persistent instances and settings made by operators.
-//! The state passes each changed value to the registry, which keeps it beside the records of clients.
+//! The part of the registry that comes from the replicated state: persistent instances and operator settings. The state
+//! passes each changed value to the registry, which stores it alongside the records of clients.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use super::registry::Registry;
 use super::service::Persistent;
 use super::stamp::Stamp;
 
-/// The present value of one item of the replicated state; `None`: it was deleted. Applying the same value twice changes
-/// nothing, so a caller may repeat it when in doubt.
+/// The current value of one item of the replicated state; `None` if it was deleted. Applying a value is idempotent, so
+/// a caller may safely repeat it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Replicated {
     /// Settings of a service.
@@ -54,14 +54,14 @@ pub enum Replicated {
     Override {
         /// Service of the instance.
         service: ServiceKey,
-        /// Address and cluster of the instance, which need not exist at present.
+        /// Address and cluster of the instance, which does not have to exist.
         endpoint: Endpoint,
         /// The settings.
         set: Option<InstanceOverride>,
     },
 }
 
-/// Why a change to the replicated state was refused.
+/// The reason why a change to the replicated state was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum ServiceRefusal {
     /// The service exists already.
@@ -70,7 +70,7 @@ pub enum ServiceRefusal {
     /// The service does not exist.
     #[error("service not found")]
     Missing,
-    /// The service holds persistent instances.
+    /// The service still has persistent instances.
     #[error("the service still has instances")]
     NotEmpty,
     /// The service is for instances of the other kind.
@@ -148,7 +148,7 @@ impl Registry {
         });
     }
 
-    /// Applies a change to the settings. `change` returns whether anything differs.
+    /// Applies a change to the settings. `change` returns whether it modified anything.
     fn overlay_changed(&mut self, now_ms: u64, key: &ServiceKey, change: impl FnOnce(&mut Overlay) -> bool) {
         if change(&mut self.service_mut(now_ms, key).overlay) {
             self.relist(key);
@@ -191,7 +191,7 @@ impl Registry {
         }
     }
 
-    /// As [`Registry::feed_all`], for one bucket of [`Replicated::by_bucket`].
+    /// Like [`Registry::feed_all`], for one bucket of [`Replicated::by_bucket`].
     fn feed_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<Replicated>) {
         let mut gone = self.replicated(bucket);
         for row in rows {
@@ -207,7 +207,7 @@ impl Registry {
                     let before = health(self);
                     self.feed(now_ms, &row);
                     if health(self) != before {
-                        // It has changed at an unknown time.
+                        // The health changed at an unknown time.
                         self.forget_health_since(service, endpoint);
                     }
                 }
@@ -260,7 +260,7 @@ enum ReplicatedKey {
 }
 
 impl ReplicatedKey {
-    /// The value that removes what is stored under this key.
+    /// Returns the value that deletes the item with this key.
     fn empty(self) -> Replicated {
         match self {
             ReplicatedKey::Service(service) => Replicated::Service { service, set: None },

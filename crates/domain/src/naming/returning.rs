@@ -1,24 +1,23 @@
 //! Keeps the instances of clients that reconnect after their node was lost.
 //!
-//! The records of a lost node are kept for a grace period and then dropped. Some SDKs need longer to register again:
-//! some check what they have to restore only every 30 s, others first restore all subscriptions one by one. Readers
-//! must not see their instances disappear during that time. The node to which such a client reconnects therefore takes
-//! over its records.
+//! The records of a lost node are kept for a grace period and then dropped. Some SDKs take longer to re-register: some
+//! check for state to restore only every 30 s, and others first restore all subscriptions one by one. Their instances
+//! must stay visible during that time, so the node to which such a client reconnects adopts its records.
 //!
-//! 1. *Which records?* A record names its client by a connection id, `<ms>_<address>_<port>`. After a reconnect only
-//!    the address is the same. So the records of all clients of an address are kept as long as one of them is
-//!    returning.
-//! 2. *When is a client returning?* For [`CONNECTED_MS`] after it has connected. Each subscription or registration
-//!    shows that it is still restoring its state, so it counts as returning for at least [`RESTORING_MS`] more.
-//! 3. *Taking over.* Shortly before the grace period ends, the node copies the lost node's records of returning clients
-//!    into records of its own, which other nodes receive like any others. The copies keep their stamps. So readers see
-//!    no change, and whatever a client reports itself has a higher stamp and overrides the copy.
-//! 4. *The end.* The copy of an instance is dropped after any node has reported something newer about this instance,
-//!    usually because the client has registered it again. All copies for an address are dropped when no client there is
-//!    returning any more, and at the latest after [`KEPT_MS`].
+//! 1. *Matching.* A record identifies its client by a connection ID, `<ms>_<address>_<port>`. Only the address survives
+//!    a reconnect, so the records of all clients at an address are kept while any of them is reconnecting.
+//! 2. *Reconnect window.* A client counts as reconnecting for [`CONNECTED_MS`] after it connects. Each subscription or
+//!    registration shows that it is still restoring its state, and extends the window to at least [`RESTORING_MS`] from
+//!    then.
+//! 3. *Adoption.* Shortly before the grace period ends, the node copies the lost node's records of reconnecting clients
+//!    into its own records, which are replicated as usual. Adopted records keep their stamps, so readers see no change,
+//!    and any later report from the client has a higher stamp and overrides them.
+//! 4. *Release.* An adopted record is dropped after any node reports a newer record of the instance, usually because
+//!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
+//!    reconnecting, and at the latest after [`KEPT_MS`].
 //!
-//! The node can also [hold](Registry::hold) the records of a connection of its own that has ended. Newer reports replace
-//! them in the same way, but the caller decides when they end.
+//! The node can also [hold](Registry::hold) the records of one of its own closed connections. Newer records replace
+//! them in the same way, but the caller decides when to release them.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -32,85 +31,86 @@ use super::registry::Registry;
 use super::service::Entry;
 use super::stamp::Stamp;
 
-/// A client counts as returning for this time after it has connected, ms. SDKs check every 3 to 30 s what they have to
-/// restore.
+/// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
+/// to 30 s.
 const CONNECTED_MS: u64 = 45_000;
-/// Longest pause between two services that a client restores one by one, ms.
+/// Maximum gap between two services that a client restores one by one, in milliseconds.
 const RESTORING_MS: u64 = 15_000;
-/// Longest time for which records are kept for returning clients, ms. With the grace period before it this makes three
-/// minutes, as in Nacos.
+/// Maximum time for which records are kept for reconnecting clients, in milliseconds. Together with the preceding grace
+/// period, this is three minutes, as in Nacos.
 const KEPT_MS: u64 = 150_000;
-/// A client may have connected here this long before its former node was last heard from, ms: a node that stops first
-/// sends its clients away.
+/// How long before the last contact with its previous node a client may have connected to this node, in milliseconds. A
+/// node that shuts down disconnects its clients first.
 const PARTING_MS: u64 = 10_000;
-/// A kept record stays for this time after another node has reported something newer, ms. The other nodes may hear of its
-/// removal before they receive the newer record, and would show no instance in between.
+/// How long an adopted record is kept after another node reports a newer one, in milliseconds. Otherwise peers could
+/// receive the removal before the newer record, and show no instance in between.
 const NEWER_ARRIVES_MS: u64 = 2_000;
-/// Interval at which expired records are looked for, ms.
+/// Interval between scans for expired records, in milliseconds.
 const SWEEP_MS: u64 = 1_000;
 /// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
 const SCAN_COUNT: usize = 20_000;
-/// Maximum number of records that are taken over or dropped in one call. Each takes about 3 µs.
+/// Maximum number of records that are adopted or dropped in one call. Each takes about 3 µs.
 const DROP_COUNT: usize = 1_000;
-/// While its memory for the registry is used up, a node with this many records of its own takes over no others: its own
-/// clients need the space.
+/// When the registry is at its memory limit, a node that owns this many records adopts no more, to leave space for its
+/// own clients.
 const OWN_MAX: usize = 500_000;
-/// Time after which a node that was considered lost and has returned has sent its records again, ms.
+/// Time that a recovered node needs to resend its records after it was considered lost, in milliseconds.
 const BACK_MS: u64 = 10_000;
 
-/// Returning clients and the records that are kept for them.
+/// Reconnecting clients and the records that are kept for them.
 #[derive(Debug, Default)]
 pub(super) struct Returning {
     /// Addresses from which clients have connected recently.
     addresses: HashMap<Box<str>, Address>,
-    /// Number of connections so far. If it has changed since the records of a lost node were searched, they must be
-    /// searched again.
+    /// Total number of connections so far. If it has changed since the records of a lost node were scanned, they must
+    /// be scanned again.
     arrivals: u64,
-    /// Connections of lost nodes whose records this node keeps.
+    /// Connections of lost nodes whose records this node has adopted.
     kept: HashMap<Arc<str>, Kept>,
-    /// Ended connections of this node whose records it holds.
+    /// Closed connections of this node whose records are being held.
     held: HashSet<Arc<str>>,
-    /// Progress of the search through the records of each lost node.
+    /// Progress of the scan through the records of each lost node.
     scans: HashMap<Origin, Scan>,
-    /// Instances of which another node has reported something newer, and when their kept records are dropped.
+    /// Instances for which another node has reported a newer record, with the time at which their adopted records are
+    /// dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,
     swept_ms: u64,
 }
 
-/// The clients of one address.
+/// The clients at one address.
 #[derive(Debug)]
 struct Address {
-    /// When the last of them connected, monotonic ms.
+    /// Monotonic time of the latest connection, in milliseconds.
     connected_ms: u64,
-    /// Until when one of them counts as returning, monotonic ms.
+    /// Monotonic time at which the reconnect window ends, in milliseconds.
     until_ms: u64,
 }
 
-/// The records of one connection of a lost node.
+/// The adopted records of one connection of a lost node.
 #[derive(Debug)]
 struct Kept {
     /// The lost node.
     lost: Origin,
-    /// When they are dropped at the latest, monotonic ms.
+    /// Monotonic deadline for dropping the records, in milliseconds.
     until_ms: u64,
 }
 
-/// A search through all buckets.
+/// A scan through all buckets.
 #[derive(Debug)]
 struct Scan {
     bucket: usize,
-    /// Value of [`Returning::arrivals`] when the search began.
+    /// Value of [`Returning::arrivals`] when the scan started.
     arrivals: u64,
 }
 
-/// The address in a connection id.
+/// Extracts the address from a connection ID.
 fn address_of(connection: &str) -> Option<&str> {
     let (_, rest) = connection.split_once('_')?;
     Some(rest.rsplit_once('_')?.0)
 }
 
 impl Registry {
-    /// A client has connected. It may have been connected to a lost node before.
+    /// Records that a client has connected, possibly after losing its previous node.
     pub fn returns(&mut self, now_ms: u64, connection: &str) {
         let Some(address) = address_of(connection) else {
             return;
@@ -124,7 +124,7 @@ impl Registry {
         self.returning.addresses.insert(address.into(), known);
     }
 
-    /// A client has subscribed to a service or registered an instance.
+    /// Records that a client has subscribed to a service or registered an instance.
     pub fn restores(&mut self, now_ms: u64, connection: &str) {
         let addresses = &mut self.returning.addresses;
         if let Some(known) = address_of(connection).and_then(|address| addresses.get_mut(address)) {
@@ -132,12 +132,12 @@ impl Registry {
         }
     }
 
-    /// Number of connections whose instances this node keeps until their clients have returned.
+    /// Returns the number of connections whose instances this node keeps for reconnecting clients.
     pub fn kept_for_returning(&self) -> usize {
         self.returning.kept.len() + self.returning.held.len()
     }
 
-    /// Holds the instances of a connection that has ended, until each is reported again or [`Registry::release_some`] is
+    /// Holds the instances of a closed connection until each is registered again or [`Registry::release_some`] is
     /// called.
     pub fn hold(&mut self, now_ms: u64, connection: &Arc<str>) {
         let Some(records) = self.connections.get(connection) else {
@@ -146,13 +146,13 @@ impl Registry {
         let keys = records.iter().take(DROP_COUNT).filter_map(|id| self.own.get(*id));
         let keys: Vec<_> = keys.cloned().collect();
         self.returning.held.insert(Arc::clone(connection));
-        // The client may have registered again before the end of its old connection was noticed.
+        // The client may have re-registered before its old connection was detected as closed.
         for key in keys {
             self.supersede_kept(now_ms, &key.service, &key.endpoint);
         }
     }
 
-    /// Removes some of the instances that are held for a connection. True if more are left.
+    /// Removes some of the instances that are held for a connection. Returns true if more remain.
     pub fn release_some(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
         let has_more = self.disconnect_some(now_ms, connection, DROP_COUNT);
         if !has_more {
@@ -169,8 +169,8 @@ impl Registry {
         )
     }
 
-    /// Takes over records of a lost node that belong to clients returning to this one. `heard_ms` is when the lost node
-    /// was last heard from (0: never). Each call does a part of the work, so it must be called repeatedly until the
+    /// Adopts the records of a lost node that belong to clients reconnecting to this node. `heard_ms` is the time of
+    /// the last contact with the lost node, or 0 for never. The work is incremental, so call this repeatedly until the
     /// records of the lost node are dropped.
     pub fn take_over(&mut self, now_ms: u64, lost: Origin, heard_ms: u64) {
         if has(Bug::NothingTakenOver) {
@@ -219,7 +219,7 @@ impl Registry {
         }
     }
 
-    /// A node that was considered lost is heard from again and sends the records of its clients itself.
+    /// Records that a node that was considered lost has recovered and will resend the records of its clients.
     pub fn is_back(&mut self, now_ms: u64, origin: Origin) {
         let kept = self.returning.kept.values_mut();
         for kept in kept.filter(|kept| kept.lost == origin) {
@@ -227,7 +227,7 @@ impl Registry {
         }
     }
 
-    /// The record of a lost node if it is the valid one of this instance and its client is returning.
+    /// Returns the record of a lost node if it is the winning record of this instance and its client is reconnecting.
     fn wanted<'a>(&self, now_ms: u64, lost: Origin, heard_ms: u64, entry: &'a Entry) -> Option<&'a Record> {
         let record = entry.winner().filter(|record| record.origin == lost)?;
         let (Owner::Connection(id), Body::Live { .. }) = (&record.owner, &record.body) else {
@@ -239,7 +239,7 @@ impl Registry {
         (comes_back && is_new).then_some(record)
     }
 
-    /// Drops records whose clients have registered again or are not returning.
+    /// Drops adopted records whose clients have re-registered or are no longer reconnecting.
     pub(super) fn give_up_kept(&mut self, now_ms: u64) {
         if now_ms < self.returning.swept_ms + SWEEP_MS {
             return;
@@ -267,7 +267,7 @@ impl Registry {
         }
     }
 
-    /// True for a record that this node keeps until its client has returned.
+    /// Whether this node keeps the record for a reconnecting client.
     pub(super) fn is_kept(&self, record: &Record) -> bool {
         let Owner::Connection(id) = &record.owner else {
             return false;
@@ -275,7 +275,7 @@ impl Registry {
         record.origin == self.me && (self.returning.kept.contains_key(id) || self.returning.held.contains(id))
     }
 
-    /// Drops a kept record after any node has reported something newer about the instance.
+    /// Drops a kept record after any node has reported a newer record of the instance.
     pub(super) fn supersede_kept(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
         if self.returning.kept.is_empty() && self.returning.held.is_empty() {
             return;
@@ -306,8 +306,8 @@ impl Registry {
         }
     }
 
-    /// Owners of the kept records of an instance that are older than its newest record, and whether that one is of this
-    /// node.
+    /// Returns the owners of the kept records of an instance that are older than its newest record, and whether this
+    /// node owns the newest record.
     fn superseded(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
         let Some(entry) = self.entry(service, endpoint) else {
             return (Vec::new(), false);

@@ -16,7 +16,7 @@ use super::stamp::Stamp;
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceView {
-    /// What the client registered, overridden by settings of operators.
+    /// The client's registration, with operator overrides applied.
     pub instance: Arc<Instance>,
     /// True if the instance may get traffic.
     pub healthy: bool,
@@ -29,7 +29,7 @@ pub struct InstanceView {
 /// An instance in the replicated state: a persistent one, or the copy of one that is registered in another registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Persistent {
-    /// What was registered.
+    /// The registered settings.
     pub instance: Arc<Instance>,
     /// Result of the last health check.
     pub healthy: bool,
@@ -41,15 +41,15 @@ pub(crate) struct Entry {
     /// Records of all origins. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
     pub(super) persistent: Option<Persistent>,
-    /// A copy of an ephemeral instance that is registered in another registry (`crate::follow`). Readers see it as long
-    /// as no client has registered the instance here.
+    /// A copy of an ephemeral instance from a remote registry (`crate::follow`). It is visible as long as no client has
+    /// registered the instance locally.
     pub(super) copy: Option<Box<Persistent>>,
     /// See [`HealthFacts::since_ms`](super::health::HealthFacts::since_ms).
     pub(super) health_since_ms: Option<NonZeroU64>,
 }
 
 impl Entry {
-    /// The valid record: the one with the highest rank.
+    /// Returns the winning record: the one with the highest rank.
     pub(super) fn winner(&self) -> Option<&Record> {
         self.records.iter().max_by_key(|record| record.rank())
     }
@@ -88,13 +88,13 @@ impl Entry {
     }
 }
 
-/// What a change of an entry means for readers.
+/// The visible effect of a change to an entry.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Edited {
     /// True if readers see a difference.
     pub(super) differs: bool,
-    /// True if the instance is gone because somebody has deregistered it. Otherwise its beats or its connection have
-    /// ended. Meaningless while there is an instance.
+    /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
+    /// while the instance exists.
     pub(super) is_deregistered: bool,
     /// True if readers now see a registration instead of a copy, or the reverse.
     pub(super) is_replaced: bool,
@@ -115,10 +115,9 @@ pub(super) struct Service {
     /// Number of entries with a persistent instance.
     pub(super) persistent: usize,
     pub(super) overlay: Overlay,
-    /// Time since which the service has no instance, monotonic ms; `None` while it has one.
+    /// Monotonic time since which the service has had no instances, in milliseconds; `None` while it has any.
     pub(super) empty_since: Option<u64>,
-    /// Kind of the last instance if it was removed a moment ago. Lists show the service for some more time, as in
-    /// Nacos.
+    /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
     pub(super) was: Option<Kind>,
 }
 
@@ -151,8 +150,8 @@ impl Service {
                 stood = entry.persistent.is_some();
                 edit(entry);
                 stands = entry.persistent.is_some();
-                // The tombstone of a deregistration ranks above the record that it hides. Records that end by themselves
-                // are only removed. An older tombstone may then be left.
+                // The tombstone of a deregistration ranks above the record that it hides. An expired record is simply
+                // removed, which may expose an older tombstone.
                 is_deregistered = stood || entry.winner().map(|record| record.stamp) > said;
                 let after = seen_of(overlay, endpoint, entry);
                 entry.note_health(now_ms, before.as_ref(), after.as_ref());
@@ -179,7 +178,7 @@ impl Service {
         self.was = if self.live == 0 { held.or(self.was) } else { None };
         let is_copy = |seen: &Option<InstanceView>| seen.as_ref().map(|seen| seen.is_copy);
         let is_replaced = is_copy(&before) != is_copy(&after);
-        // Only operators see who has registered an instance, and subscribers need not be told.
+        // Only operators see the source of an instance, so subscribers need no notification.
         let shown = |seen: Option<InstanceView>| {
             seen.map(|seen| InstanceView {
                 is_copy: false,

@@ -19,7 +19,7 @@ const ROOM_MAX: usize = 4;
 pub(super) struct ServiceTable {
     /// Exactly [`BUCKETS`] maps.
     buckets: Vec<HashMap<ServiceKey, Service, Seeded>>,
-    /// All keys in order, for lists in pages.
+    /// All keys in order, for pagination.
     names: BTreeSet<ServiceKey>,
 }
 
@@ -94,8 +94,8 @@ impl ServiceTable {
     }
 }
 
-/// Hashes keys by XXH3 with a secret random seed. This costs a fifth of the standard library's hash, and clients cannot
-/// construct names that collide. For maps that are read several times for each operation.
+/// Hashes keys with XXH3 and a secret random seed. This costs a fifth as much as the standard library's hasher, and
+/// clients cannot construct colliding names. Used for maps that are read several times per operation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seeded(u64);
 
@@ -113,7 +113,7 @@ impl BuildHasher for Seeded {
     }
 }
 
-/// Uses the hash of all previous pieces as the seed for the next one.
+/// A hasher that uses the hash of all previous chunks as the seed for the next one.
 pub(super) struct Chained(u64);
 
 impl Hasher for Chained {

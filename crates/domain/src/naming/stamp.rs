@@ -5,21 +5,21 @@
 //! - *Lists*: the stamp of a service must never be lower than one that a subscriber has received before, even after a
 //!   restart. This clock therefore starts above everything that the previous run may have issued, which can be up to a
 //!   minute ahead of the wall clock. A burst of changes to one service advances it by another millisecond each.
-//! - *Operations* of clients are ordered by the time at which they were made on any node, and the latest one counts.
-//!   For this a clock must not jump ahead. Otherwise an operation on a node that does not know of the jump would count
-//!   as older than an earlier one elsewhere: an instance deregistered there would stay registered. This clock therefore
-//!   follows the wall clock, also over restarts.
+//! - *Operations* of clients are ordered by the time at which any node received them, and the latest one wins. This
+//!   clock must not jump ahead. Otherwise an operation on a node that has not seen the jump would sort before an
+//!   earlier operation elsewhere, and an instance deregistered on that node would stay registered. This clock therefore
+//!   follows the wall clock, even across restarts.
 
-/// A point of logical time in milliseconds. Of two stamps of one service (`lastRefTime` in Nacos), or of two stamps of
-/// one instance, the higher one is the later one, no matter which nodes drew them. Stamps of services are never
-/// compared with those of instances, because they come from different clocks.
+/// A logical timestamp in milliseconds. Among the stamps of one service (`lastRefTime` in Nacos) or of one instance,
+/// the higher one is later, regardless of which nodes allocated them. Service stamps are never compared with instance
+/// stamps, because they come from different clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Stamp(pub u64);
 
-/// Source of stamps. It starts at the wall clock, or above the highest stamp that an earlier run of this node may have
-/// drawn, and advances with the monotonic clock. Every higher stamp from a peer moves it forward, never back. A node
-/// with a slow clock therefore draws stamps above those that a failed peer has sent to subscribers. Subscribers ignore
-/// a list whose stamp is not higher than the last one.
+/// A logical clock that allocates stamps. It starts at the wall clock, or above the highest stamp that an earlier run
+/// of this node may have allocated, and advances with the monotonic clock. A higher stamp from a peer moves it forward;
+/// it never moves back. So even a node with a slow clock allocates stamps above those that a failed peer sent to
+/// subscribers, which ignore a list whose stamp is not higher than the last one.
 #[derive(Clone, Debug)]
 pub struct StampClock {
     /// The stamp at the monotonic time 0.
@@ -27,27 +27,27 @@ pub struct StampClock {
 }
 
 impl StampClock {
-    /// A clock that shows `floor` at the monotonic time `now_ms`. `floor` is the higher one of the wall clock (ms since
-    /// 1970) and the highest stamp of earlier runs.
+    /// Creates a clock that reads `floor` at the monotonic time `now_ms`. `floor` is the maximum of the wall clock
+    /// (Unix time in milliseconds) and the highest stamp of earlier runs.
     pub fn new(floor: u64, now_ms: u64) -> StampClock {
         StampClock {
             base: floor.saturating_sub(now_ms),
         }
     }
 
-    /// The present time.
+    /// Returns the current logical time.
     pub fn now(&self, now_ms: u64) -> Stamp {
         Stamp(self.base.saturating_add(now_ms))
     }
 
-    /// Draws a stamp above `last` and not below the present time.
+    /// Allocates a stamp that is above `last` and not below the current time.
     pub fn draw(&mut self, now_ms: u64, last: Stamp) -> Stamp {
         let stamp = self.now(now_ms).max(Stamp(last.0.saturating_add(1)));
         self.hear(now_ms, stamp);
         stamp
     }
 
-    /// Takes note of a stamp from elsewhere. No lower one is drawn from now on.
+    /// Advances the clock to an observed stamp, so that no lower stamp is allocated afterwards.
     pub fn hear(&mut self, now_ms: u64, heard: Stamp) {
         self.base = self.base.max(heard.0.saturating_sub(now_ms));
     }
@@ -58,7 +58,7 @@ impl StampClock {
 pub struct Clocks {
     /// Stamps of services, which readers and subscribers receive.
     pub lists: StampClock,
-    /// Stamps of records, which decide between several operations on an instance.
+    /// Stamps of records, which order the operations on an instance.
     pub records: StampClock,
 }
 
@@ -73,7 +73,7 @@ impl From<StampClock> for Clocks {
 }
 
 impl Clocks {
-    /// The present time of both clocks.
+    /// Returns the current time of both clocks.
     pub fn now(&self, now_ms: u64) -> Times {
         Times {
             lists: self.lists.now(now_ms),
@@ -81,19 +81,19 @@ impl Clocks {
         }
     }
 
-    /// Takes note of a peer's times. No lower stamp is drawn from now on.
+    /// Advances both clocks to a peer's times, so that no lower stamp is allocated afterwards.
     pub fn hear(&mut self, now_ms: u64, heard: Times) {
         self.lists.hear(now_ms, heard.lists);
         self.records.hear(now_ms, heard.records);
     }
 }
 
-/// Times of the two clocks of a registry.
+/// The readings of the two logical clocks of a registry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Times {
     /// See [`Clocks::lists`].
     pub lists: Stamp,
-    /// See [`Clocks::records`]. 0 if the sender is of a version with a single clock.
+    /// See [`Clocks::records`]. 0 if the sender runs a version with a single clock.
     pub records: Stamp,
 }
 

@@ -1,4 +1,4 @@
-//! What the registry guarantees to clients, readers and other nodes.
+//! Tests of the registry's guarantees to clients, readers and peers.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ fn register(registry: &mut Registry, now_ms: u64, owner: &Owner, name: &str, por
         .expect("ephemeral");
 }
 
-/// Sends `to` the changes of `from` that it lacks; true if there were any.
+/// Sends `to` the changes of `from` that it is missing. Returns true if there were any.
 fn send(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
     let mut known = to.known(from.me());
     let mut sent = false;
@@ -136,7 +136,7 @@ fn a_beat_revives_and_only_what_readers_see_is_told() {
     );
 }
 
-/// For each service that has lost its last instance: whether that was deregistered.
+/// Returns, for each service that has lost its last instance, whether that instance was deregistered.
 fn vanished(registry: &mut Registry) -> Vec<bool> {
     let events = registry.take_events().into_iter();
     events
@@ -174,12 +174,12 @@ fn every_node_knows_whether_the_last_instance_was_deregistered() {
         one.withdraw(31_002, &id, &service("u"), &at(1))
     });
     assert_eq!(withdrawn, told);
-    // The tombstone of the deregistration is still there when the connection ends.
+    // The tombstone of the deregistration still exists when the connection closes.
     both(31_003, &mut |one| register(one, 31_003, &connected, "u", 1));
     assert_eq!(both(31_004, &mut |one| one.disconnect(31_004, &id)), lost);
 }
 
-/// The list that readers of a service get.
+/// Returns the stamp of the instance list that readers of a service get.
 fn stamp(registry: &Registry, name: &str) -> Stamp {
     let version = registry.version(&service(name));
     version.expect("a service that is known").1
@@ -258,7 +258,7 @@ fn who_withdraws_speaks_for_itself_and_others_are_asked() {
     registry.withdraw(10, &"new".into(), &service("s"), &at(1));
     assert_eq!(seen(&registry, "s"), [(1, true)]);
     assert_eq!(covered(&mut registry), ["old"]);
-    // The connection has withdrawn its instance already and never had another one, so nothing changes.
+    // The connection has already withdrawn its only instance, so nothing changes.
     registry.withdraw(11, &"new".into(), &service("s"), &at(2));
     registry.withdraw(11, &"old".into(), &service("s"), &at(1));
     assert_eq!((seen(&registry, "s"), covered(&mut registry)), (vec![], vec![]));
@@ -283,7 +283,7 @@ fn what_an_older_connection_elsewhere_keeps_is_covered_and_what_a_newer_one_keep
     a.withdraw(4, &"first".into(), &service("s"), &at(1));
     assert_eq!(seen(&a, "s"), [(1, true)]);
     assert_eq!(a.own_records(), 0);
-    // The same, but the first node was killed before it could send a change: its copy must be hidden.
+    // Same case, but the first node was killed before it could send a change, so its replicated record must be hidden.
     b.withdraw(5, &"second".into(), &service("s"), &at(1));
     send(6, &b, &mut c);
     assert_eq!((seen(&b, "s"), seen(&c, "s")), (vec![], vec![]));
@@ -385,7 +385,7 @@ fn nodes_see_the_same_and_the_latest_act_counts() {
     register(&mut a, 0, &Owner::Beats, "s", 1);
     send(1, &a, &mut b);
     assert_eq!(seen(&b, "s"), [(1, true)]);
-    // The client now sends its beats to the other node.
+    // The client now sends its heartbeats to the other node.
     b.beat(2_000, &service("s"), &at(1), None);
     send(2_001, &b, &mut a);
     // The record of the first node is hidden and expires there.
@@ -563,8 +563,8 @@ fn a_service_holds_one_kind() {
     assert_eq!(registry.kind(&service("p")), Some(Kind::Ephemeral));
 }
 
-/// A registration is checked against what its node knows. Two nodes that are asked at the same moment may therefore
-/// accept different kinds.
+/// A registration is validated only against the local state of its node, so two nodes may accept different kinds
+/// concurrently.
 #[test]
 fn a_service_that_got_both_kinds_at_once_counts_as_persistent_and_loses_nobody() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
@@ -601,7 +601,7 @@ fn a_service_that_got_both_kinds_at_once_counts_as_persistent_and_loses_nobody()
                 .is_ok()
         );
     }
-    // Once removed with its client, the instance cannot be registered again.
+    // After its client disconnects, the instance cannot be registered again.
     a.disconnect(3, &"c".into());
     a.disconnect(3, &"d".into());
     b.disconnect(3, &"d".into());

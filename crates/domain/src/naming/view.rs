@@ -1,4 +1,4 @@
-//! What readers see of a service.
+//! Filtered views of a service, as returned to readers.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use crate::model::Endpoint;
 use super::service::{InstanceView, Service};
 use super::stamp::Stamp;
 
-/// Which instances a reader asks for.
+/// Selects the instances that a reader requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Filter {
     /// Cluster names separated by commas, as the client sent them. Blank means all clusters.
     pub clusters: Box<str>,
-    /// If true, unhealthy instances are left out.
+    /// If true, unhealthy instances are omitted.
     pub healthy_only: bool,
     /// If true, disabled instances are included. Only operators see them.
     pub with_disabled: bool,
@@ -65,8 +65,8 @@ impl Service {
     }
 }
 
-/// All visible instances of a service. Creating this copies a few reference-counted pointers for each instance.
-/// Filtering and rendering cost a hundred times as much and can then be done without access to the registry.
+/// A snapshot of all visible instances of a service. Creating it copies a few reference-counted pointers per instance.
+/// Filtering and rendering cost a hundred times as much, and can then be done without access to the registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Whole {
     stamp: Stamp,
@@ -90,7 +90,7 @@ impl Whole {
         self.hosts.len()
     }
 
-    /// Additional memory used by this copy, in bytes.
+    /// Returns the additional memory used by this snapshot, in bytes.
     pub fn bytes(&self) -> usize {
         size_of_val(&*self.hosts)
     }
@@ -117,23 +117,23 @@ fn protected(stamp: Stamp, threshold: f64, mut hosts: Vec<(Endpoint, InstanceVie
     }
 }
 
-/// Numbers that lists of services show.
+/// The instance and cluster counts shown in service lists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Number of instances.
     pub instances: usize,
     /// Number of healthy instances.
     pub healthy: usize,
-    /// Number of healthy instances that callers get, which are those that nobody has taken out.
+    /// Number of healthy instances that receive traffic because they are not offline.
     pub serving: usize,
-    /// Number of instances that were taken out of service.
+    /// Number of instances that were taken offline.
     pub out: usize,
     /// Number of clusters with an instance.
     pub clusters: usize,
 }
 
 impl Tally {
-    /// Number of instances that are unhealthy although nobody has taken them out of service.
+    /// Returns the number of unhealthy instances that were not taken offline.
     pub fn failing(&self) -> usize {
         self.instances - self.serving - self.out
     }

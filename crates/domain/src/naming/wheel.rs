@@ -1,15 +1,15 @@
-//! Timers that are sorted by deadline, so that finding the due ones does not require visiting all of them.
+//! A timer wheel: timers are sorted by deadline, so finding the due ones does not require a full scan.
 
 use std::collections::BTreeMap;
 
-/// Width of a slot, ms. Timers fire late by at most this.
+/// Width of a slot in milliseconds, which is also the maximum delay of a timer.
 const SLOT_MS: u64 = 100;
 
 /// Timers in slots of 100 ms. Setting one costs the logarithm of the number of slots in use (300 for the usual 30 s).
 /// Taking the due ones costs time in proportion to their number.
 ///
-/// When a deadline is postponed, its timer is not searched for. Instead, the caller notices that the old timer has
-/// fired too early and sets a new one.
+/// Postponing a deadline does not update its timer. Instead, the caller detects that the old timer fired too early and
+/// sets a new one.
 #[derive(Debug)]
 pub(super) struct Wheel<T> {
     slots: BTreeMap<u64, Vec<T>>,

@@ -8,19 +8,19 @@ use super::record::{Body, Owner, Record};
 use super::registry::{Registry, RegistryEvent};
 
 impl Registry {
-    /// Deregisters an instance that a connection has registered, even if it is not known here.
+    /// Deregisters an instance on behalf of a gRPC connection, even if this node does not know the instance.
     ///
-    /// Several connections may keep the same instance alive, and each decides for itself: while an SDK moves to a new
-    /// connection, it registers there what the old one still keeps alive (nacos-protocol.md, "When something fails").
-    /// Therefore:
+    /// Several connections may keep the same instance alive, and each deregisters independently: when an SDK switches
+    /// to a new connection, it re-registers instances that the old connection still keeps alive (nacos-protocol.md,
+    /// "When something fails"). Therefore:
     ///
-    /// 1. Registrations by other connections of this node stay. These connections are asked to prove that their client
-    ///    is alive ([`RegistryEvent::Covered`]), because an old connection of the same client may be dead without
-    ///    having been closed.
-    /// 2. A record of another node stays if it is newer than that of this connection: the client has moved there.
-    /// 3. Otherwise a tombstone hides it, whether or not it has been received here. Such a record belongs to an old
-    ///    connection of the same client, on a node that may be lost or paused, and a deregistered instance must not
-    ///    come back. If that connection is alive after all, it proves so on its own node.
+    /// 1. Registrations by other connections to this node are kept. Those connections are probed to confirm that their
+    ///    client is alive ([`RegistryEvent::Covered`]), because an old connection of the same client may be half-open.
+    /// 2. A record of another node is kept if it is newer than that of this connection, because the client has moved to
+    ///    that node.
+    /// 3. Otherwise a tombstone hides the record, whether or not this node has received it. Such a record belongs to an
+    ///    old connection of the same client on a node that may be lost or paused, and a deregistered instance must not
+    ///    reappear. If that connection is in fact alive, it proves this to its own node.
     pub fn withdraw(
         &mut self,
         now_ms: u64,

@@ -1,4 +1,4 @@
-//! A limit that an operator sets for some clients.
+//! Rate and connection limits that an operator sets for some clients.
 
 use std::fmt;
 
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 use crate::access::{Directory, token_name_of};
 use crate::model::Subnet;
 
-/// Maximum number of limits. They have the numbers from 1 to this one.
+/// Maximum number of limits. They are numbered from 1 to this value.
 pub const LIMITS_MAX: u32 = 200;
 /// Maximum length of the name of a user, in bytes.
 const USER_BYTES_MAX: usize = 256;
 
-/// A limit. Its figures hold for each address on each node.
+/// A client limit. Its values apply per address and per node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Limit {
@@ -20,15 +20,15 @@ pub struct Limit {
     pub address: String,
     /// Name of a user or of an API token; empty for all.
     pub user: String,
-    /// Requests a second.
+    /// Requests per second.
     pub requests: Option<u32>,
-    /// Writes a second.
+    /// Writes per second.
     pub writes: Option<u32>,
     /// Open connections.
     pub connections: Option<u32>,
-    /// Whether it only counts what exceeds it.
+    /// Whether violations are only counted, not rejected.
     pub observes: bool,
-    /// When it ends, ms since 1970.
+    /// Expiry time, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
 }
 
@@ -36,7 +36,7 @@ impl Limit {
     /// Checks a new limit.
     ///
     /// # Errors
-    /// What is wrong with it, for the operator.
+    /// A message for the operator that describes the problem.
     pub fn check(&self) -> Result<(), &'static str> {
         self.network()?;
         if self.address.is_empty() && self.user.is_empty() {
@@ -73,7 +73,7 @@ impl Limit {
         self.user.is_empty() || self.user == user || self.user == token_name_of(user)
     }
 
-    /// True once its time is over.
+    /// Returns whether the limit has expired.
     pub fn has_ended(&self, wall_ms: i64) -> bool {
         self.until_ms.is_some_and(|until_ms| until_ms <= wall_ms)
     }

@@ -1,12 +1,13 @@
-//! Decides which requests wait while a node has more work than it can do, or while an operator limits a client.
+//! Admission control: decides which requests are delayed while a node is overloaded, or while an operator limits a
+//! client.
 //!
-//! [`Gate`] is a plain value: a request and the time go in, and a [`Verdict`] comes out. Requests are delayed first and
-//! refused last, because SDKs repeat a refused request at once.
+//! [`Gate`] does no I/O: it takes a request and the time, and returns a [`Verdict`]. Requests are delayed first and
+//! rejected only as a last resort, because SDKs retry a rejected request immediately.
 //!
-//! - `shares`: without settings, the busiest clients are slowed down until the node keeps up again.
-//! - `limit`: what operators set.
-//! - `pace`: spreads the requests of one client over time, for both.
-//! - `proxies`: tells the restart of a proxy from the end of the applications behind it.
+//! - `shares`: throttles the busiest clients until the node keeps up again. It needs no configuration.
+//! - `limit`: the limits that operators set.
+//! - `pace`: the per-client rate limiter that both use.
+//! - `proxies`: distinguishes a proxy restart from the shutdown of the applications behind it.
 
 mod limit;
 mod pace;
@@ -26,47 +27,48 @@ use crate::model::Subnet;
 use pace::Pace;
 use shares::Shares;
 
-/// Longest time for which a request waits. SDKs give up after 3 s.
+/// Maximum time that a request is delayed. SDKs time out after 3 s.
 pub const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Cost of a write. A read costs 1.
 pub const WRITE_COST: u32 = 5;
-/// Each full part of this size in an answer costs as much as a read.
+/// Each full block of this size in a response costs as much as a read.
 pub const COST_BYTES: usize = 64 << 10;
 
-/// A limit lets the requests of this time pass at once.
+/// Burst allowance of a limit: this much time's worth of requests may pass without delay.
 const LIMIT_BURST: Duration = Duration::from_secs(10);
-/// Maximum number of clients that are counted for shares, and again for limits. Further ones are not delayed until there
-/// is room.
+/// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
+/// delayed until an entry is free.
 const CLIENTS_MAX: usize = 32_768;
 
-/// Whoever gets one share.
+/// The unit to which a quota applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Client {
-    /// Its address.
+    /// IP address of the client.
     pub address: IpAddr,
-    /// Tells the gRPC connections of a trusted proxy apart, which carry no address of their client. Otherwise `None`.
+    /// Distinguishes the gRPC connections of a trusted proxy, which do not carry the client's address. Otherwise
+    /// `None`.
     pub connection: Option<u64>,
 }
 
-/// A request that is no lifeline.
+/// A request that is not exempt from admission control.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// Who sends it.
+    /// The sender of the request.
     pub client: Client,
-    /// Name of its user; empty without a login.
+    /// User name; empty without a login.
     pub user: &'a str,
-    /// Whether that user has proved to be an administrator.
+    /// Whether the user is authenticated as an administrator.
     pub is_administrator: bool,
-    /// Whether it changes something.
+    /// Whether the request is a write.
     pub is_write: bool,
 }
 
-/// Why a request does not start at once.
+/// Reason why a request does not start immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// The node is under pressure, and the client has used its share.
+    /// The node is under pressure, and the client has used up its quota.
     Pressure,
-    /// The limit with this number.
+    /// The request exceeds the limit with this number.
     Limit(u32),
 }
 
@@ -79,26 +81,26 @@ impl fmt::Display for Reason {
     }
 }
 
-/// What happens to a request.
+/// The admission decision for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It starts now.
+    /// The request starts immediately.
     Go,
-    /// It starts now, but exceeds the limit with this number, which only counts.
+    /// The request starts immediately, but exceeds the observe-only limit with this number.
     Observed(u32),
-    /// It starts after this time, which is at most [`WAIT_MAX`].
+    /// The request starts after this delay, which is at most [`WAIT_MAX`].
     Wait(Duration, Reason),
-    /// It would have to wait longer. It is not carried out, and costs its client nothing.
+    /// The delay would be too long. The request is rejected, and its client is not charged.
     Refuse(Reason),
 }
 
-/// The shares and limits of one node. All times are monotonic, and count from any fixed moment.
+/// The quotas and limits of one node. All times are monotonic, relative to an arbitrary fixed instant.
 #[derive(Debug, Default)]
 pub struct Gate {
     shares: Shares,
     /// The limits with their numbers and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
-    /// For each limit and client: the pace of all requests, and that of writes.
+    /// For each limit and client: the rate limiters for all requests and for writes.
     paces: HashMap<(u32, Client), [Pace; 2]>,
 }
 
@@ -108,12 +110,12 @@ impl Gate {
         self.shares.has_pressure()
     }
 
-    /// False if every request goes at once, so that nobody has to ask.
+    /// False if every request would start immediately, so that callers can skip the check.
     pub fn is_needed(&self) -> bool {
         self.has_pressure() || !self.limits.is_empty()
     }
 
-    /// Replaces the limits. Clients keep what they have used of those that stay.
+    /// Replaces the limits. Client usage is preserved for the limits that remain.
     pub fn set_limits(&mut self, limits: Vec<(u32, Limit)>) {
         let parsed = limits.into_iter().filter_map(|(number, limit)| {
             let network = limit.network().ok()?;
@@ -125,14 +127,14 @@ impl Gate {
         self.paces.retain(|(number, _), _| same.contains(number));
     }
 
-    /// Takes a measurement of the node, and forgets clients that have become quiet. To be called every 50 to 100 ms.
+    /// Records a load measurement, and evicts idle clients. Must be called every 50 to 100 ms.
     pub fn tick(&mut self, now: Duration, strain: Strain) {
         self.shares.tick(now, strain);
         self.paces
             .retain(|_, paces| !paces.iter().all(|pace| pace.is_rested(now)));
     }
 
-    /// Decides about a request that arrives now, and charges its client unless it is refused.
+    /// Decides on a request that arrives now, and charges its client unless the request is rejected.
     pub fn decide(&mut self, request: &Request<'_>, now: Duration) -> Verdict {
         let by_share = self.shares.wait(request, now);
         let (mut longest, mut observed) = ((by_share, Reason::Pressure), None);
@@ -150,7 +152,7 @@ impl Gate {
         }
         self.shares.charge(request.client, cost(request), now);
         self.each_pace(request, |_, limit, pace, rate| {
-            // What exceeds an observing limit is not slowed down, so its debt would grow without end.
+            // Requests above an observe-only limit are not throttled, so their debt would grow without bound.
             if !limit.observes || pace.wait(now, 1, rate, LIMIT_BURST).is_zero() {
                 pace.charge(now, 1, rate);
             }
@@ -161,12 +163,12 @@ impl Gate {
         }
     }
 
-    /// Charges a client with a cost that only its answer has shown.
+    /// Charges a client a cost that is only known from the response.
     pub fn charge(&mut self, client: Client, cost: u32, now: Duration) {
         self.shares.charge(client, cost, now);
     }
 
-    /// Decides about a connection that is the `count`th of its address. It never waits.
+    /// Decides on the `count`th connection of an address. Connections are never delayed.
     pub fn decide_connection(&self, address: IpAddr, count: usize) -> Verdict {
         let mut verdict = Verdict::Go;
         for (number, network, limit) in &self.limits {
@@ -181,7 +183,7 @@ impl Gate {
         verdict
     }
 
-    /// Calls `look` with each rate of a limit that holds for the request.
+    /// Calls `look` for each rate of each limit that applies to the request.
     fn each_pace(&mut self, request: &Request<'_>, mut look: impl FnMut(u32, &Limit, &mut Pace, f64)) {
         if request.is_administrator {
             return;

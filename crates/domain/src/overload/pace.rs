@@ -1,11 +1,11 @@
-//! Spreads the requests of one client over time: the generic cell rate algorithm, a token bucket in one number.
+//! Per-client rate limiting with the generic cell rate algorithm (GCRA), a token bucket stored in a single number.
 
 use std::time::Duration;
 
-/// What a client has used of a rate.
+/// The rate limiter state of one client.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Pace {
-    /// The time at which the rate has paid for everything that was charged.
+    /// The time at which all charged costs are paid off (the theoretical arrival time in GCRA).
     paid: Duration,
 }
 
@@ -14,7 +14,7 @@ impl Pace {
         Pace { paid }
     }
 
-    /// Time for which a request must wait at `rate` a second, if the requests of `burst` may pass at once.
+    /// How long a request must wait at `rate` per second, with a burst allowance of `burst`.
     pub(super) fn wait(self, now: Duration, cost: u32, rate: f64, burst: Duration) -> Duration {
         self.paid_with(now, cost, rate).saturating_sub(now + burst)
     }
@@ -23,18 +23,18 @@ impl Pace {
         self.paid = self.paid_with(now, cost, rate);
     }
 
-    /// Forgives what would be paid after this time.
+    /// Caps the debt so that it is paid off by this time.
     pub(super) fn forgive_after(&mut self, time: Duration) {
         self.paid = self.paid.min(time);
     }
 
-    /// True if nothing is left to pay, so that a new pace would act the same.
+    /// True if there is no debt, so that a new limiter would behave the same.
     pub(super) fn is_rested(self, now: Duration) -> bool {
         self.paid <= now
     }
 
     fn paid_with(self, now: Duration, cost: u32, rate: f64) -> Duration {
-        // A rate of 0 never pays.
+        // At a rate of 0, the debt is never paid off.
         let takes = Duration::try_from_secs_f64(f64::from(cost) / rate).unwrap_or(Duration::MAX);
         self.paid.max(now).saturating_add(takes)
     }

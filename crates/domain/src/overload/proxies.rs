@@ -1,26 +1,28 @@
-//! Tells the restart of a proxy from the end of the applications behind it.
+//! Distinguishes a proxy restart from the shutdown of the applications behind it.
 //!
-//! Both end connections without a deregistration. So the instances of such a connection are held for [`WINDOW`]. If more
-//! than half of the proxy's connections end within that time, the proxy has failed, and they stay for [`KEPT`].
+//! Both close connections without a deregistration. So the instances of such a connection are held for [`WINDOW`]. If
+//! more than half of the proxy's connections close within that time, the proxy has failed, and the instances are
+//! retained for [`KEPT`].
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Time within which connections count as having ended together.
+/// Time within which connections count as having closed together.
 const WINDOW: Duration = Duration::from_secs(2);
-/// Fewer connections than this are taken for the failure of a proxy only if no other one is left, as on a small site.
+/// Fewer closed connections than this count as a proxy failure only if no other connection remains, as in a small
+/// deployment.
 const ENDED_MIN: usize = 50;
-/// Longest time for which instances are kept after a failure.
+/// Maximum time for which instances are retained after a proxy failure.
 const KEPT: Duration = Duration::from_secs(60);
-/// Most time that passes in one step. A process that has stood still has given clients no time to return.
+/// Maximum time that one step advances. While the process is paused, clients have no chance to reconnect.
 const STEP_MAX: Duration = Duration::from_millis(500);
 
-/// The connections from named proxies. Its size follows from the connections that are open or have ended lately.
+/// Tracks the connections from configured proxies. Its size is bounded by the open and recently closed connections.
 #[derive(Debug, Default)]
 pub struct Proxies {
-    /// Time for which the process has run, by [`Proxies::advance`].
+    /// Running time of the process, as accumulated by [`Proxies::advance`].
     now: Duration,
     proxies: HashMap<IpAddr, Proxy>,
 }
@@ -28,21 +30,21 @@ pub struct Proxies {
 #[derive(Debug, Default)]
 struct Proxy {
     open: usize,
-    /// When connections have ended within the window, oldest first.
+    /// Close times of the connections within the window, oldest first.
     ended: VecDeque<Duration>,
-    /// Those of them that are not kept yet.
+    /// Closed connections within the window that are not yet retained.
     held: VecDeque<(Duration, Arc<str>)>,
-    /// Connections that have ended in a failure, oldest first.
+    /// Connections that closed in a proxy failure, oldest first.
     kept: VecDeque<(Duration, Arc<str>)>,
 }
 
 impl Proxies {
-    /// A connection from a proxy has begun.
+    /// Records a new connection from a proxy.
     pub fn opened(&mut self, proxy: IpAddr) {
         self.proxies.entry(proxy).or_default().open += 1;
     }
 
-    /// A connection from a proxy has ended. `lost` is its id, unless its client has deregistered before.
+    /// Records a closed connection from a proxy. `lost` is its ID, unless its client deregistered first.
     pub fn ended(&mut self, proxy: IpAddr, lost: Option<Arc<str>>) {
         let proxy = self.proxies.entry(proxy).or_default();
         proxy.open = proxy.open.saturating_sub(1);
@@ -55,7 +57,7 @@ impl Proxies {
         }
     }
 
-    /// Lets time pass. Returns the connections whose instances must be removed now.
+    /// Advances the time. Returns the connections whose instances must be removed now.
     pub fn advance(&mut self, passed: Duration) -> Vec<Arc<str>> {
         self.now += passed.min(STEP_MAX);
         let (now, mut over) = (self.now, Vec::new());
@@ -71,13 +73,13 @@ impl Proxies {
         over
     }
 
-    /// Ends all keeping. Returns the connections whose instances must be removed now.
+    /// Stops retaining instances. Returns the connections whose instances must be removed now.
     pub fn give_up(&mut self) -> Vec<Arc<str>> {
         let kept = self.proxies.values_mut().flat_map(|proxy| proxy.kept.drain(..));
         kept.map(|(_, connection)| connection).collect()
     }
 
-    /// The connections whose instances are kept after a failure.
+    /// The connections whose instances are retained after a proxy failure.
     pub fn kept(&self) -> impl Iterator<Item = &Arc<str>> {
         let kept = self.proxies.values().flat_map(|proxy| &proxy.kept);
         kept.map(|(_, connection)| connection)

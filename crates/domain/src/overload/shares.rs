@@ -1,14 +1,16 @@
-//! Fair shares of a node that is under pressure.
+//! Fair-share throttling for a node that is under pressure.
 //!
-//! All clients have the same highest rate, the *share*. It lies below the rate of the busiest client while work waits for
-//! the node, and rises otherwise. So the busiest clients get what the others leave. The pressure ends when the node keeps up
-//! although no request is delayed.
+//! All clients have the same maximum rate, the *quota*. It is below the rate of the busiest client while work is
+//! queuing on the node, and rises otherwise. So the busiest clients get the capacity that the others leave. The
+//! pressure ends when the node keeps up although no request is delayed.
 //!
-//! A new share shows its effect late, because the waiting requests have their times already. So it is tied to the rate that
-//! the busiest client really has. A share that only rose and fell by factors would swing far beyond what the node can do.
+//! A new quota takes effect late, because the delayed requests are already scheduled. So it is tied to the actual rate
+//! of the busiest client. A quota that only rose and fell by fixed factors would oscillate far beyond the node's
+//! capacity.
 //!
-//! A slow machine looks like an overstrained one. So the share never falls below the mean of all clients, below twice the
-//! rate of the quietest one, or below [`SHARE_MIN`]. A lone client and equal ones are therefore never delayed.
+//! A slow machine looks like an overloaded one. So the quota never falls below the mean rate of all clients, below
+//! twice the rate of the quietest one, or below [`SHARE_MIN`]. A single client, or clients with equal rates, are
+//! therefore never delayed.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -16,55 +18,56 @@ use std::time::Duration;
 use super::pace::Pace;
 use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, cost};
 
-/// Lowest share, in cost a second.
+/// Minimum quota, in cost per second.
 pub(super) const SHARE_MIN: f64 = 500.0;
-/// A share lets the requests of this time pass at once.
+/// Burst allowance of a quota: this much time's worth of requests may pass without delay.
 const BURST: Duration = Duration::from_millis(250);
-/// Time for which a node must be overstrained before it is under pressure.
+/// Time for which a node must be overloaded before it is under pressure.
 const BEGINS_AFTER: Duration = Duration::from_millis(100);
-/// Time without strain and without a delay after which the pressure ends.
+/// Time without overload and without a delay after which the pressure ends.
 const ENDS_AFTER: Duration = Duration::from_secs(1);
-/// Requests of administrators from one address that pass each second, whatever the share. Further ones are ordinary:
-/// whole fleets log in as an administrator.
+/// Administrator requests per second and address that bypass the quota. Additional ones are treated as ordinary
+/// requests, because entire fleets log in as an administrator.
 const PRIVILEGED_MAX: u32 = 64;
-/// A client is forgotten when its faded cost is below this. That takes 5 s after one read, the pause of an idle SDK.
+/// A client is evicted when its decayed cost falls below this value. That takes 5 s after one read, the request
+/// interval of an idle SDK.
 const FORGOTTEN_BELOW: f64 = 0.005;
 
-/// How a node has coped since the last measurement.
+/// Load level of a node since the last measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strain {
-    /// It has most of its time to spare.
+    /// The node is mostly idle.
     Idle,
-    /// It keeps up.
+    /// The node keeps up with its work.
     Busy,
-    /// Work begins to wait for it. That causes no pressure, but lowers a share that exists.
+    /// Work is starting to queue. This causes no pressure, but lowers an existing quota.
     Tight,
-    /// Work waits long for it, or a bound that is common to all clients is nearly reached.
+    /// Work is queuing for a long time, or a limit shared by all clients is nearly reached.
     Over,
 }
 
-/// Pressure, and what each client has used since it began.
+/// The pressure state, and each client's usage since the pressure began.
 #[derive(Debug, Default)]
 pub(super) struct Shares {
     /// Since when all measurements were [`Strain::Over`].
     over_since: Option<Duration>,
-    /// When the node was last overstrained or has last delayed a request. `None` without pressure.
+    /// When the node was last overloaded or last delayed a request. `None` without pressure.
     pressed: Option<Duration>,
-    /// Cost a second that each client may cause. `None` while nobody needs to be slowed down.
+    /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
     share: Option<f64>,
     /// Empty without pressure.
     accounts: HashMap<Client, Account>,
-    /// Seconds for which the accounts have counted, faded like their costs.
+    /// Length of the accounting period in seconds, decayed like the costs.
     seconds: f64,
     ticked: Duration,
 }
 
 #[derive(Debug, Default)]
 struct Account {
-    /// Cost of its requests. It fades to 1/e in a second.
+    /// Cost of the client's requests. It decays to 1/e in one second.
     used: f64,
     pace: Pace,
-    /// A second, and the number of requests of administrators in it.
+    /// A second, and the number of administrator requests in that second.
     privileged: (u64, u32),
 }
 
@@ -77,7 +80,7 @@ impl Shares {
         let passed = now.saturating_sub(std::mem::replace(&mut self.ticked, now));
         self.over_since = (strain == Strain::Over).then(|| self.over_since.unwrap_or(now));
         let Some(pressed) = self.pressed else {
-            // One late measurement is no pressure: the process may have stood still.
+            // One late measurement does not indicate pressure: the process may have been paused.
             let has_lasted = self.over_since.is_some_and(|since| now >= since + BEGINS_AFTER);
             self.pressed = has_lasted.then_some(now);
             return;
@@ -92,7 +95,7 @@ impl Shares {
         self.seconds += passed.as_secs_f64();
         let share = self.next_share(strain);
         if let (None, Some(share)) = (self.share, share) {
-            // Clients above the first share get no burst, because their requests already fill the queues.
+            // Clients above the initial quota get no burst, because their requests already fill the queues.
             let busy = self.accounts.values_mut();
             busy.filter(|account| account.used > share * self.seconds)
                 .for_each(|account| account.pace = Pace::paid_until(now + BURST));
@@ -123,7 +126,7 @@ impl Shares {
     }
 
     fn fade(&mut self, now: Duration, factor: f64) {
-        // A full table makes room for a busy client that is not in it yet.
+        // A full table evicts more clients, to free space for a busy client that is not tracked yet.
         let forgotten_below = match self.accounts.len() >= CLIENTS_MAX {
             true => SHARE_MIN / 10.0 * self.seconds * factor,
             false => FORGOTTEN_BELOW,
@@ -135,7 +138,7 @@ impl Shares {
         });
     }
 
-    /// Time for which a request must wait for the share of its client.
+    /// How long a request must wait under its client's quota.
     pub(super) fn wait(&mut self, request: &Request<'_>, now: Duration) -> Duration {
         let (Some(share), Some(account)) = (self.share, self.accounts.get_mut(&request.client)) else {
             return Duration::ZERO;
@@ -164,7 +167,7 @@ impl Shares {
         account.used += f64::from(cost);
         if let Some(share) = self.share {
             account.pace.charge(now, cost, share);
-            // One large answer must not shut its client out for long.
+            // One large response must not block its client for long.
             account.pace.forgive_after(now + BURST + WAIT_MAX);
         }
     }

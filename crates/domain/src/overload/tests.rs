@@ -1,4 +1,4 @@
-//! The decisions under overload, in virtual time.
+//! Tests of admission control under overload, in virtual time.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -42,8 +42,9 @@ fn of_network(requests: u32) -> Limit {
     }
 }
 
-/// Clients that send at even rates for some seconds, to a node whose strain follows from the rate that it has started.
-/// Returns for each client how many requests did not go at once, and the rate that was started in the last second.
+/// Simulates clients that send at constant rates for some seconds, to a node whose load level depends on the admitted
+/// rate. Returns, for each client, the number of requests that did not start immediately, and the admitted rate in the
+/// last second.
 fn run(
     gate: &mut Gate,
     from_s: u64,
@@ -100,8 +101,8 @@ fn a_flood_is_slowed_down_and_nobody_else() {
     assert!((700..4_000).contains(&started), "{started}");
 }
 
-/// A node with one queue does 15,000 steps a second. A flood keeps 2,000 requests open. Each takes one step, and half a step
-/// more if it was delayed.
+/// A node with one queue processes 15,000 steps per second. A flooding client keeps 2,000 requests in flight. Each
+/// takes one step, and half a step more if it was delayed.
 #[test]
 fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
     const STEP: Duration = Duration::from_micros(66);
@@ -137,7 +138,7 @@ fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
     assert!(served > 30 * 7_500, "the node was not kept busy: {served}");
 }
 
-/// Requests that wait are no load, so they cannot keep the pressure up.
+/// Delayed requests cause no load, so they cannot sustain the pressure.
 #[test]
 fn pressure_ends_when_the_node_keeps_up_although_the_flood_goes_on() {
     let mut gate = Gate::default();
@@ -156,7 +157,8 @@ fn a_process_that_has_stood_still_is_not_under_pressure() {
     assert!(!gate.has_pressure());
 }
 
-/// Each subscription is sent when the one before it was answered, beside a quiet client on a node that never recovers.
+/// Each subscription is sent after the response to the previous one, next to a quiet client on a node that never
+/// recovers.
 #[test]
 fn a_gateway_that_subscribes_to_ten_thousand_services_finishes() {
     let (mut gate, mut now, mut ticked) = (Gate::default(), Duration::ZERO, Duration::ZERO);
@@ -266,8 +268,8 @@ fn an_observing_limit_only_counts() {
     assert_eq!(gate.decide_connection(address, 4), Verdict::Observed(1));
 }
 
-/// Random clients send their next request when the last one has started or was refused, under random strain and limits.
-/// No wait exceeds the maximum, a refusal changes nothing, and every client is served again and again.
+/// Random clients send their next request when the previous one has started or was rejected, under random load and
+/// limits. No delay exceeds the maximum, a rejection changes nothing, and no client starves.
 #[test]
 fn no_client_waits_for_ever() {
     for seed in 0..20 {
@@ -317,7 +319,7 @@ fn no_client_waits_for_ever() {
     }
 }
 
-/// A proxy with `open` connections, of which `lost` end without a deregistration and `left` with one.
+/// A proxy with `open` connections, of which `lost` close without a deregistration and `left` with one.
 fn proxy(open: usize, lost: usize, left: usize) -> Proxies {
     let (mut proxies, address) = (Proxies::default(), read(1).client.address);
     (0..open).for_each(|_| proxies.opened(address));

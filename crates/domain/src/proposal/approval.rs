@@ -1,32 +1,33 @@
-//! Who may publish a proposal, and how many others must have approved it.
+//! Who may publish a proposal, and how many approvals it requires.
 //!
-//! From feature level 4 on, an account that was deleted and made again under its name is somebody else. What the company has
-//! said of its accounts counts as well.
+//! From feature level 4, an account that was deleted and recreated with the same name counts as a different account.
+//! The reported status of external accounts is also considered.
 
 use super::{Proposal, Rules};
 use crate::access::{ADMINISTRATOR, Action, Directory, User};
 use crate::model::NamespaceId;
 
-/// Time after a login for which the roles from the company count for later checks, ms. Part of the log format.
+/// Time after a login for which the roles of an external account stay valid for later checks, in milliseconds. Part of
+/// the log format.
 pub const COMPANY_ROLES_MS: i64 = 30 * 86_400_000;
 
-/// What a proposal has and lacks before it can be published.
+/// The required and received approvals of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Approvals {
-    /// How many others must approve.
+    /// Number of approvals required from other users.
     pub needed: u32,
-    /// How many have, and may still publish it themselves.
+    /// Number of approvals from users who still have permission to publish the proposal.
     pub given: u32,
 }
 
 impl Approvals {
-    /// Those of a proposal that has ended. The present rules say nothing about it.
+    /// The approvals of a finished proposal. The current rules do not apply to it.
     pub fn of_ended(proposal: &Proposal) -> Approvals {
         let given = u32::try_from(proposal.approvals.len()).unwrap_or(u32::MAX);
         Approvals { needed: given, given }
     }
 
-    /// Whether enough others have approved.
+    /// Whether there are enough approvals.
     pub fn are_enough(self) -> bool {
         self.given >= self.needed
     }
@@ -37,19 +38,20 @@ impl Approvals {
 pub struct People<'a> {
     /// Users, tokens, roles and permissions.
     pub directory: &'a Directory,
-    /// Time of the check, ms since 1970.
+    /// Time of the check, as Unix time in milliseconds.
     pub now_ms: i64,
-    /// Whether accounts are known by their ids, as from feature level 4 on.
+    /// Whether accounts are identified by ID. True from feature level 4.
     pub has_ids: bool,
 }
 
 impl People<'_> {
-    /// The id of an account, as a proposal stores it; `None` below feature level 4.
+    /// The ID of an account, as stored in a proposal; `None` below feature level 4.
     pub fn account(self, name: &str) -> Option<u64> {
         self.has_ids.then(|| self.directory.account_id(name))
     }
 
-    /// Whether a name still belongs to whoever acted under it. The account had this id, and existed at this log index.
+    /// Whether a name still belongs to the account that acted under it, which had this ID and existed at this log
+    /// index.
     fn is_still(self, name: &str, id: Option<u64>, index: u64) -> bool {
         let existed = self.directory.user(name).is_none_or(|user| user.created <= index);
         !self.has_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
@@ -57,7 +59,7 @@ impl People<'_> {
 }
 
 impl Proposal {
-    /// The approvals that the present rules ask for, and those that count now.
+    /// The approvals that the current rules require, and those that are currently valid.
     pub fn approvals_at(&self, rules: &Rules, people: People<'_>) -> Approvals {
         let asked = match &self.rules {
             Some(wanted) => rules.needed_to_set(&NamespaceId::new(&wanted.namespace_id), &wanted.rules),
@@ -75,8 +77,8 @@ impl Proposal {
         }
     }
 
-    /// Whether users have written all of it. Otherwise one approval more is needed: a token or the machine does not tell
-    /// who has used it, and that person may be among those who approve.
+    /// Whether all editors are users. Otherwise one additional approval is required: a token or the local machine does
+    /// not identify the person behind it, who may be one of the approvers.
     fn is_by_users(&self, people: People<'_>) -> bool {
         self.editors.iter().all(|name| {
             people.directory.user(name).is_some()
@@ -84,12 +86,12 @@ impl Proposal {
         })
     }
 
-    /// Whether the account with this name has opened it.
+    /// Whether the account with this name opened the proposal.
     pub fn is_by(&self, name: &str, people: People<'_>) -> bool {
         self.author == name && people.is_still(name, self.accounts.get(name).copied(), self.id)
     }
 
-    /// Whether whoever has set its time may publish it.
+    /// Whether the user who scheduled the proposal may publish it.
     pub fn may_be_published_in_time(&self, people: People<'_>) -> bool {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
@@ -98,13 +100,14 @@ impl Proposal {
         })
     }
 
-    /// Whether a user or an API token that acts now may write everything that it changes.
+    /// Whether a user or API token that acts now has write permission for everything that the proposal changes.
     pub fn may_be_published_by(&self, name: &str, people: People<'_>) -> bool {
         self.is_permitted(name, people, |_| true)
     }
 
-    /// The same for somebody who has acted earlier. Whoever has approved this revision or set its time was logged in after it
-    /// was made. Below feature level 4, neither its time nor each login was stored, so such a revision has no limit.
+    /// The same permission check for a user who acted earlier. A user who approved or scheduled this revision was
+    /// logged in after it was created. Below feature level 4, neither the revision time nor each login was stored, so
+    /// such a revision has no time limit.
     fn may_later(&self, name: &str, people: People<'_>) -> bool {
         self.is_permitted(name, people, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);
@@ -112,7 +115,7 @@ impl Proposal {
         })
     }
 
-    /// `is_recent` says whether the roles from a login at the company still count.
+    /// `is_recent` returns whether the roles from an external login are still valid.
     fn is_permitted(&self, name: &str, people: People<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
         let directory = people.directory;
         let is_old = |user: &User| {

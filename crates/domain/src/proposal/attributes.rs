@@ -1,4 +1,4 @@
-//! What a proposal changes besides the text of a config.
+//! The changes of a proposal other than config content.
 
 use serde::Serialize;
 
@@ -6,11 +6,11 @@ use super::Live;
 use crate::config::{GrayRule, Publish, Variant};
 use crate::model::Attributes;
 
-/// The attributes of a config and the rule of a variant, by the names that a publish has.
+/// The attributes of a config and the rule of a gray version, keyed by publish parameter name.
 pub(super) type Values = [(&'static str, String); 11];
 
-/// The attributes that a proposal gives a config, by the names that a publish has. A missing application or missing tags
-/// stay as they are. Other attributes that are missing are removed.
+/// The attributes that a proposal sets on a config, named like the publish parameters. An omitted application name or
+/// omitted tags are unchanged. Other omitted attributes are removed.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedAttributes {
@@ -52,18 +52,18 @@ impl ProposedAttributes {
     }
 }
 
-/// An attribute that gets another value when the proposal is published.
+/// An attribute that changes when the proposal is published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AttributeChange {
     /// Name of the attribute, as a parameter of a publish.
     pub name: &'static str,
-    /// The present value; empty for none.
+    /// The current value; empty for none.
     pub live: String,
-    /// The value afterwards; empty for none.
+    /// The proposed value; empty for none.
     pub proposed: String,
 }
 
-/// The attributes that a publish would change now, including the rule of a variant.
+/// The attributes that a publish would change now, including the rule of a gray version.
 pub(super) fn changes(live: Option<&Live>, publish: &Publish) -> Vec<AttributeChange> {
     let mut before = live
         .into_iter()

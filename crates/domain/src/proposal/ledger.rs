@@ -1,6 +1,7 @@
-//! What is kept in memory of all proposals, and their limits.
+//! The in-memory index of all proposals, and their limits.
 //!
-//! The limits are part of the log format, as are those in `state/mod.rs`. Those for each author hold from feature level 4 on.
+//! The limits are part of the log format, as are those in `state/mod.rs`. The per-author limits apply from feature
+//! level 4.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,14 +12,14 @@ use super::{Phase, Proposal, ProposalRefusal};
 pub const OPEN_MAX: usize = 1_000;
 /// Maximum number of open proposals of one author.
 pub const OPEN_OF_AUTHOR_MAX: usize = 50;
-/// Number of ended proposals that are kept.
+/// Number of finished proposals that are retained.
 pub const ENDED_MAX: usize = 1_000;
-/// Maximum size of the texts that ended proposals keep, in bytes.
+/// Maximum total size of the content that finished proposals retain, in bytes.
 pub const KEPT_BYTES_MAX: u64 = 256 << 20;
-/// The same for the proposals of one author.
+/// Maximum size of the content that the finished proposals of one author retain, in bytes.
 pub const KEPT_BYTES_OF_AUTHOR_MAX: u64 = 32 << 20;
 
-/// Name and account id. The id is 0 without an account, and for proposals from before feature level 4.
+/// Name and account ID. The ID is 0 without an account, and for proposals from before feature level 4.
 type Author = (Arc<str>, u64);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,12 +30,12 @@ struct Known {
     kept_bytes: u64,
 }
 
-/// All proposals by number, without their details.
+/// All proposals by ID, without their details.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ledger(BTreeMap<u64, Known>);
 
 impl Ledger {
-    /// Notes the present state of a proposal.
+    /// Records the current state of a proposal.
     pub fn note(&mut self, proposal: &Proposal) {
         let account = proposal.accounts.get(&proposal.author).copied();
         let known = Known {
@@ -46,12 +47,12 @@ impl Ledger {
         self.0.insert(proposal.id, known);
     }
 
-    /// Forgets a proposal.
+    /// Removes a proposal.
     pub fn remove(&mut self, id: u64) {
         self.0.remove(&id);
     }
 
-    /// Times and numbers of the proposals that have a time, in the order in which they are published.
+    /// Scheduled times and IDs of the scheduled proposals, in publishing order.
     pub fn timetable(&self) -> Vec<(i64, u64)> {
         let timed = self.0.iter().filter_map(|(id, known)| Some((known.due_ms?, *id)));
         let mut timed: Vec<_> = timed.collect();
@@ -73,14 +74,15 @@ impl Ledger {
         if own.is_some_and(|own| *own >= OPEN_OF_AUTHOR_MAX) {
             return Err(ProposalRefusal::TooManyOwn);
         }
-        // What one author has opened before there was a limit for each does not block the others.
+        // Proposals that an author opened before the per-author limit existed do not block other authors.
         let counted = open.values().map(|count| OPEN_OF_AUTHOR_MAX.min(*count));
         let has_room = counted.sum::<usize>() < OPEN_MAX;
         has_room.then_some(()).ok_or(ProposalRefusal::TooManyOpen)
     }
 
-    /// The ended proposal that must go, now that `newest` has ended. That one stays: its author wants to read why. With
-    /// `by_author` it is the oldest one of the author who has the most, so that nobody can push out those of others.
+    /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that its author
+    /// can read the outcome. With `by_author`, the oldest proposal of the author with the most is chosen, so that no
+    /// author can evict those of others.
     pub fn surplus(&self, newest: u64, by_author: bool) -> Option<u64> {
         let others = || {
             self.0
@@ -98,7 +100,8 @@ impl Ledger {
             .map(|(id, _)| *id)
     }
 
-    /// The next proposal that must give up its texts, now that `newest` has ended. Its own go last.
+    /// The next proposal whose content must be dropped, now that `newest` has finished. The content of `newest` is
+    /// dropped last.
     pub fn surplus_texts(&self, newest: u64) -> Option<u64> {
         let author = &self.0.get(&newest)?.author;
         let oldest_beyond = |bytes_max: u64, of: Option<&Author>| {

@@ -1,10 +1,11 @@
-//! Proposals: changes of configs that others approve before they are published.
+//! Proposals: config changes that other users approve before they are published.
 //!
-//! A proposal is stored beside the configs that it would change. Each change of its texts or of its time gives it a new
-//! revision, and approvals count for one revision only. `state` decides everything here while it applies the log, so two
-//! people who act at the same moment through different nodes get one result.
+//! A proposal is stored next to the configs that it would change. Each change of its content or scheduled time creates
+//! a new revision, and approvals are valid for one revision only. `state` makes all these decisions while it applies
+//! the log, so concurrent actions through different nodes have a single outcome.
 //!
-//! A [`Rule`] names configs that only change through approved proposals. It holds for everybody, and whatever the way.
+//! A [`Rule`] selects configs that can only be changed through approved proposals. It applies to all users and all
+//! APIs.
 
 mod approval;
 mod attributes;
@@ -28,223 +29,229 @@ pub use rules::{AI_GROUPS, EMERGENCY, Outlook, RULES_MAX, Rule, Rules};
 /// Maximum number of comments on a proposal.
 pub const COMMENTS_MAX: usize = 100;
 
-/// Time after which an outdated proposal is closed, and an ended one gives up its texts, ms. The history keeps versions as long.
+/// Time after which an outdated proposal is closed, and the content of a finished one is dropped, in milliseconds. It
+/// equals the retention period of the history.
 pub const KEPT_MS: i64 = 30 * 86_400_000;
 
-/// Fields of feature level 4 are left out while they are not set, so that rows of level 3 keep their bytes.
+/// Fields of feature level 4 are omitted while they are unset, so that level 3 rows serialize to the same bytes.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// What has become of a proposal.
+/// Status of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// It can be changed, approved and published.
+    /// The proposal can be revised, approved and published.
     #[default]
     Open,
-    /// It was published.
+    /// The proposal was published.
     Published,
-    /// Somebody who may publish it has decided against it.
+    /// A user with permission to publish the proposal has rejected it.
     Rejected,
-    /// The author has withdrawn it, or the server has closed it because it stayed outdated.
+    /// The author has withdrawn the proposal, or the server has closed it because it stayed outdated.
     Withdrawn,
 }
 
-/// Something that somebody has written about a proposal.
+/// A comment on a proposal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Comment {
-    /// The user.
+    /// Author of the comment.
     pub user: String,
-    /// When, ms since 1970.
+    /// Time of the comment, as Unix time in milliseconds.
     pub at_ms: i64,
     /// The text.
     pub text: String,
 }
 
-/// A time at which a proposal is published by itself.
+/// The scheduled publishing time of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Time {
-    /// The time, ms since 1970.
+    /// Unix time in milliseconds.
     pub at_ms: i64,
-    /// Whether the rights of whoever sets it are checked then. They are not while the cluster requires no logins.
+    /// Whether the permissions of the scheduling user are checked at that time. False while the cluster requires no
+    /// logins.
     pub is_guarded: bool,
 }
 
-/// When a proposal is published by itself.
+/// The publishing schedule of a proposal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Schedule {
-    /// The time.
+    /// The scheduled time.
     #[serde(flatten)]
     pub time: Time,
-    /// Who has set it. This user must be allowed to publish then.
+    /// The user who scheduled the proposal, and who must have permission to publish it at that time.
     pub user: String,
-    /// Id of that account. From feature level 4 on.
+    /// Account ID of that user. Requires feature level 4.
     #[serde(default, skip_serializing_if = "is_default")]
     pub account: Option<u64>,
 }
 
-/// A proposal without its texts.
+/// A proposal without its content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Proposal {
-    /// Log index of the entry that opened it.
+    /// Log index of the entry that opened the proposal.
     pub id: u64,
-    /// Log index of the entry that has changed its texts or its time last.
+    /// Log index of the entry that last changed the content or the scheduled time.
     pub revision: u64,
-    /// Who has opened it.
+    /// The user who opened the proposal.
     pub author: String,
-    /// Why it should be published.
+    /// Reason for the change.
     pub reason: String,
-    /// When it was opened, ms since 1970.
+    /// When the proposal was opened, as Unix time in milliseconds.
     pub opened_ms: i64,
-    /// The configs that it changes, or one prompt or skill.
+    /// The configs that the proposal changes, or one prompt or skill.
     pub configs: Vec<Proposed>,
-    /// The rules that it sets, if it changes no configs.
+    /// The rules that the proposal sets, if it changes no configs.
     pub rules: Option<ProposedRules>,
-    /// The rules that there were when it was opened, if it sets rules. It is not published once others were set.
+    /// For a proposal that sets rules: the rules at the time it was opened. It cannot be published if they have changed
+    /// since.
     pub old_rules: Vec<Rule>,
-    /// Everybody who has written a part of it.
+    /// All users who have edited the proposal.
     pub editors: BTreeSet<String>,
-    /// Who has approved this revision.
+    /// The users who have approved this revision.
     pub approvals: BTreeSet<String>,
-    /// What was written about it, oldest first.
+    /// Comments, oldest first.
     pub comments: Vec<Comment>,
-    /// When it is published by itself.
+    /// The publishing schedule, if any.
     pub schedule: Option<Schedule>,
-    /// What has become of it.
+    /// Status of the proposal.
     pub phase: Phase,
-    /// Who has published, rejected or withdrawn it.
+    /// The user who published, rejected or withdrew the proposal.
     pub ended_by: String,
-    /// When, ms since 1970.
+    /// When the proposal finished, as Unix time in milliseconds.
     pub ended_ms: i64,
-    /// Why it was not published at its time, or why the server has closed it.
+    /// Why the scheduled publish failed, or why the server closed the proposal.
     pub error: String,
-    /// Ids of the accounts of its editors. From feature level 4 on, as are the following fields.
+    /// Account IDs of the editors. This and the following fields require feature level 4.
     #[serde(skip_serializing_if = "is_default")]
     pub accounts: BTreeMap<String, u64>,
-    /// When this revision was made, ms since 1970.
+    /// When this revision was created, as Unix time in milliseconds.
     #[serde(skip_serializing_if = "is_default")]
     pub revised_ms: i64,
-    /// Size of the texts that it keeps after its end, in bytes; 0 if it keeps none.
+    /// Size of the content retained after the proposal finished, in bytes; 0 if there is none.
     #[serde(skip_serializing_if = "is_default")]
     pub kept_bytes: u64,
 }
 
-/// Rules that a proposal would set. One that lowers rules needs the approvals that they ask for.
+/// The rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedRules {
     /// The namespace; `public` for the default one.
     pub namespace_id: String,
-    /// All its rules.
+    /// All rules of the namespace.
     pub rules: Vec<Rule>,
 }
 
-/// A change of a proposal. The texts come beside it.
+/// An operation on a proposal. The content is passed separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "edit")]
 pub enum Edit {
     /// Opens a proposal.
     Open {
-        /// Why it should be published.
+        /// Reason for the change.
         reason: String,
-        /// The rules that it sets, if there are no texts.
+        /// The rules to set, if there is no content.
         rules: Option<ProposedRules>,
-        /// When it is published by itself.
+        /// The scheduled publishing time, if any.
         time: Option<Time>,
-        /// The MCP server or agent whose configs it changes. Needs feature level 4.
+        /// The MCP server or agent whose configs the proposal changes. Requires feature level 4.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         subject: Option<String>,
     },
-    /// Replaces the texts and the time.
+    /// Replaces the content and the scheduled time.
     Revise {
         /// The proposal.
         id: u64,
-        /// The revision that the new texts were made from.
+        /// The revision that the new content is based on.
         revision: u64,
-        /// Why it should be published.
+        /// Reason for the change.
         reason: String,
-        /// When it is published by itself. An earlier time is taken back: whoever has set it has not seen these texts.
+        /// The scheduled publishing time. Any previous schedule is cancelled, because the user who set it has not seen
+        /// this content.
         time: Option<Time>,
     },
-    /// Sets when it is published by itself; `None`: not any more.
+    /// Schedules the proposal, or cancels its schedule if `time` is `None`.
     Schedule {
         /// The proposal.
         id: u64,
-        /// The revision of the proposal that this is meant for.
+        /// The expected revision of the proposal.
         revision: u64,
-        /// The time.
+        /// The scheduled publishing time.
         time: Option<Time>,
     },
     /// Approves a revision.
     Approve {
         /// The proposal.
         id: u64,
-        /// The revision of the proposal that this is meant for.
+        /// The expected revision of the proposal.
         revision: u64,
     },
-    /// Decides against it.
+    /// Rejects a proposal.
     Reject {
         /// The proposal.
         id: u64,
-        /// Why.
+        /// Reason for the rejection.
         text: String,
     },
-    /// Takes it back.
+    /// Withdraws a proposal.
     Withdraw {
         /// The proposal.
         id: u64,
     },
-    /// Writes something about it.
+    /// Adds a comment.
     Comment {
         /// The proposal.
         id: u64,
         /// The text.
         text: String,
     },
-    /// Publishes all of it, or nothing.
+    /// Publishes all changes of a proposal atomically.
     Publish {
         /// The proposal.
         id: u64,
-        /// The revision of the proposal that this is meant for.
+        /// The expected revision of the proposal.
         revision: u64,
-        /// Whether the server does it because the time has come. Then whoever has set the time must be allowed to.
+        /// Whether the server is publishing at the scheduled time. The user who scheduled the proposal must then have
+        /// permission.
         is_due: bool,
-        /// Whether it only removes, so that a nearly full disk accepts it. This is not written to the log.
+        /// Whether the proposal contains only removals, so that it is accepted on a nearly full disk. This is not
+        /// written to the log.
         #[serde(skip)]
         only_removes: bool,
     },
-    /// Notes why it was not published at its time, which it loses.
+    /// Records why a scheduled publish failed, and cancels the schedule.
     Fail {
         /// The proposal.
         id: u64,
-        /// The revision of the proposal that this is meant for.
+        /// The expected revision of the proposal.
         revision: u64,
         /// The reason.
         why: String,
     },
-    /// Ends a proposal that has stayed outdated. Needs feature level 4.
+    /// Closes a proposal that has stayed outdated. Requires feature level 4.
     Close {
         /// The proposal.
         id: u64,
-        /// The revision of the proposal that this is meant for.
+        /// The expected revision of the proposal.
         revision: u64,
     },
-    /// Removes the texts of a proposal that has ended. Needs feature level 4.
+    /// Drops the content of a finished proposal. Requires feature level 4.
     DropTexts {
         /// The proposal.
         id: u64,
     },
-    /// Sets the rules of a namespace, unless that needs approvals.
+    /// Sets the rules of a namespace, unless that requires approvals.
     SetRules(ProposedRules),
 }
 
 impl Edit {
-    /// Number of the proposal that is changed, and the revision that the change was made for, if it matters.
+    /// ID of the affected proposal, and the expected revision if the edit has one.
     pub fn of(&self) -> (Option<u64>, Option<u64>) {
         match *self {
             Edit::Open { .. } | Edit::SetRules(_) => (None, None),
@@ -262,53 +269,53 @@ impl Edit {
     }
 }
 
-/// Who acts, as far as proposals need to know.
+/// The caller who performs an operation on a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Actor<'a> {
     /// Name of the user; empty without a login.
     pub name: &'a str,
-    /// Id of the account; `None` below feature level 4.
+    /// Account ID; `None` below feature level 4.
     pub account: Option<u64>,
     /// Address of the client; empty for the server itself.
     pub address: &'a str,
-    /// Whether it is a user who has logged in, and no token, program or server.
+    /// Whether the caller is a logged-in user, rather than a token, an application or the server.
     pub is_person: bool,
-    /// Log index since which this account has its present password.
+    /// Log index at which the account's current password was set.
     pub since: u64,
-    /// Time of the request, ms since 1970.
+    /// Time of the request, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
-/// Reason why a change of a proposal is refused. Nothing was changed.
+/// Reason why an operation on a proposal is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum ProposalRefusal {
-    /// There is none with this number.
+    /// There is no proposal with this ID.
     #[error("proposal not found")]
     Missing,
-    /// It was published, rejected or withdrawn.
+    /// The proposal was already published, rejected or withdrawn.
     #[error("the proposal is already closed")]
     Ended,
-    /// Somebody has changed it meanwhile.
+    /// The proposal was revised in the meantime.
     #[error("the proposal has changed since you loaded it: review it again")]
     Superseded,
-    /// Tokens, programs and the server itself cannot approve.
+    /// Tokens, applications and the server itself cannot approve.
     #[error("only a logged-in user can approve a proposal")]
     NoPerson,
-    /// Whoever has written a part of it cannot approve it.
+    /// An editor of the proposal cannot approve it.
     #[error("you cannot approve a proposal that you created or edited: another user must approve it")]
     Own,
     /// The account was created, or got its password, after the proposal was opened.
     #[error("your account or password is newer than the proposal: another user must approve it")]
     TooNew,
-    /// It is not approved by enough others.
+    /// The proposal does not have enough approvals.
     #[error("the proposal needs more approvals")]
     NotApproved,
-    /// Only who may publish the configs can approve.
+    /// Only users with permission to publish the configs can approve.
     #[error(
         "you do not have write permission for all configs in this proposal: another user must approve it"
     )]
     NoRight,
-    /// Whoever has set the time may not publish any more.
+    /// The user who scheduled the proposal no longer has permission to publish it.
     #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
     NotAllowed,
     /// A limit is reached.
@@ -331,7 +338,7 @@ pub enum ProposalRefusal {
 type Result<T> = std::result::Result<T, ProposalRefusal>;
 
 impl fmt::Display for Proposal {
-    /// The first config as in the rows of its own changes, then the number of the proposal.
+    /// Formats the first config as in the rows of its own changes, followed by the proposal ID.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.configs.first(), &self.rules) {
             (Some(config), _) => config.as_permission(|target| write!(f, "{target} proposal {}", self.id))?,
@@ -346,7 +353,7 @@ impl fmt::Display for Proposal {
 }
 
 impl Proposal {
-    /// Opens a proposal by the entry with this log index.
+    /// Opens a proposal in the log entry with this index.
     pub fn open(id: u64, reason: String, configs: Vec<Proposed>, who: Actor<'_>) -> Proposal {
         let mut proposal = Proposal {
             id,
@@ -361,17 +368,17 @@ impl Proposal {
         proposal
     }
 
-    /// When it is published by itself, ms since 1970.
+    /// The scheduled publishing time, as Unix time in milliseconds.
     pub fn due_ms(&self) -> Option<i64> {
         self.schedule.as_ref().map(|schedule| schedule.time.at_ms)
     }
 
-    /// Whether it changes a prompt or a skill.
+    /// Whether the proposal changes a prompt or a skill.
     pub fn has_resource(&self) -> bool {
         self.configs.iter().any(|one| one.resource_revision.is_some())
     }
 
-    /// Notes who has written a part of it.
+    /// Records the actor as an editor.
     pub fn add_editor(&mut self, who: Actor<'_>) {
         self.editors.insert(who.name.to_owned());
         if let Some(account) = who.account {
@@ -379,10 +386,10 @@ impl Proposal {
         }
     }
 
-    /// Checks that it can still be changed and, with a revision, that this is its present one.
+    /// Checks that the proposal is still open and, if a revision is given, that it is the current one.
     ///
     /// # Errors
-    /// It is not.
+    /// The proposal is finished, or has another revision.
     pub fn check(&self, revision: Option<u64>) -> Result<()> {
         if self.phase != Phase::Open {
             return Err(ProposalRefusal::Ended);
@@ -393,7 +400,7 @@ impl Proposal {
         }
     }
 
-    /// Gives it a new revision, which nobody has approved, and a new time.
+    /// Starts a new revision without approvals, and sets the scheduled time.
     pub fn revise(&mut self, index: u64, time: Option<Time>, who: Actor<'_>) {
         self.revision = index;
         self.approvals.clear();
@@ -408,10 +415,10 @@ impl Proposal {
         }
     }
 
-    /// Approves the present revision. `may_write`: the actor could publish it.
+    /// Approves the current revision. `may_write` is whether the actor has permission to publish it.
     ///
     /// # Errors
-    /// This actor cannot approve it.
+    /// This actor cannot approve the proposal.
     pub fn approve(&mut self, who: Actor<'_>, may_write: bool) -> Result<()> {
         if !who.is_person {
             return Err(ProposalRefusal::NoPerson);
@@ -432,7 +439,7 @@ impl Proposal {
     /// Adds a comment.
     ///
     /// # Errors
-    /// There are too many.
+    /// The proposal has too many comments.
     pub fn comment(&mut self, text: String, who: Actor<'_>) -> Result<()> {
         if self.comments.len() >= COMMENTS_MAX {
             return Err(ProposalRefusal::TooMany);
@@ -441,7 +448,7 @@ impl Proposal {
         Ok(())
     }
 
-    /// Rejects it. The reason is added to the comments, however many there are.
+    /// Rejects the proposal. The reason is added as a comment, regardless of the comment limit.
     pub fn reject(&mut self, text: String, who: Actor<'_>) {
         self.remark(text, who);
         self.end(Phase::Rejected, who);
@@ -455,13 +462,13 @@ impl Proposal {
         });
     }
 
-    /// Ends it because it has stayed outdated.
+    /// Closes the proposal because it has stayed outdated.
     pub fn close(&mut self, who: Actor<'_>) {
         self.end(Phase::Withdrawn, who);
         "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
     }
 
-    /// Ends it.
+    /// Finishes the proposal with this status.
     pub fn end(&mut self, phase: Phase, who: Actor<'_>) {
         self.phase = phase;
         self.schedule = None;

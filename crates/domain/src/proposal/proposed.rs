@@ -1,4 +1,4 @@
-//! What a proposal changes, and what each change was made from.
+//! The changes in a proposal, and the base version of each.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use crate::ai::resource::{Key, Kind, Put};
 use crate::config::batch::{Expected, Step, StepChange, Stored};
 use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
 
-/// A config in a proposal, or a prompt or a skill.
+/// A proposed change of a config, prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Proposed {
@@ -18,43 +18,43 @@ pub struct Proposed {
     pub namespace_id: String,
     /// Group of the config, or `prompt` or `skill`.
     pub group_name: String,
-    /// Data id of the config, or the name of the prompt or skill.
+    /// Data ID of the config, or the name of the prompt or skill.
     pub data_id: String,
-    /// Name of the variant; empty for the version that all others get.
+    /// Name of the gray version; empty for the stable version.
     pub gray_name: String,
-    /// MD5 of the text that it was made from; empty if there was none.
+    /// MD5 of the base content; empty if there was none.
     pub old_md5: String,
-    /// MD5 of the proposed text; empty for a removal.
+    /// MD5 of the proposed content; empty for a removal.
     pub new_md5: String,
-    /// MD5 of the attributes that it was made from; empty if they are not guarded. From feature level 4 on.
+    /// MD5 of the base attributes; empty if they are not checked. Requires feature level 4.
     #[serde(skip_serializing_if = "is_default")]
     pub old_attributes: String,
-    /// The proposal with an earlier time whose text has become the one that this is made from; 0 for none.
+    /// ID of the earlier scheduled proposal whose content has become the base of this change; 0 for none.
     #[serde(skip_serializing_if = "is_default")]
     pub after: u64,
-    /// Set for a prompt or a skill: the revision that the change was made from.
+    /// For a prompt or a skill: the revision that the change is based on.
     #[serde(skip_serializing_if = "is_default")]
     pub resource_revision: Option<u64>,
-    /// Set if the AI registry has made the change: the MCP server or agent whose permission counts for this config.
+    /// Set if the change comes from the AI registry: the MCP server or agent whose permission applies to this config.
     #[serde(skip_serializing_if = "is_default")]
     pub subject: Option<String>,
 }
 
-/// A version of a config as it is published now.
+/// A currently published version of a config.
 #[derive(Clone, Debug)]
 pub struct Live {
-    /// MD5 of the text.
+    /// MD5 of the content.
     pub md5: Md5,
-    /// The text.
+    /// The content.
     pub content: Bytes,
-    /// Its attributes.
+    /// Attributes of the version.
     pub attributes: Attributes,
-    /// Its attributes and the rule of a variant, by name.
+    /// The attributes and the gray rule, by name.
     pub(super) values: Values,
 }
 
 impl Live {
-    /// The variant with this name, or the formal version for an empty name.
+    /// The gray version with this name, or the stable version for an empty name.
     pub fn of(stored: &Stored, gray_name: &str) -> Option<Live> {
         let live = |md5, content: &Bytes, all: &Attributes, rule| Live {
             md5,
@@ -81,7 +81,7 @@ impl Live {
 }
 
 impl Proposed {
-    /// The change of a config.
+    /// Describes the change of a config.
     pub fn of_step(step: &Step) -> Proposed {
         let key = step.key();
         Proposed {
@@ -101,7 +101,7 @@ impl Proposed {
         }
     }
 
-    /// The change of a prompt or a skill. Its new MD5 is made of those of its versions.
+    /// Describes the change of a prompt or a skill. The new MD5 is derived from the MD5s of its versions.
     pub fn of_resource(put: &Put) -> Proposed {
         let new_md5 = put.resource.as_ref().map(|resource| {
             let versions = resource.versions.iter().map(|version| version.md5.to_string());
@@ -122,12 +122,12 @@ impl Proposed {
         ConfigKey::new(&self.namespace(), &self.group_name, &self.data_id)
     }
 
-    /// Its namespace.
+    /// Namespace of the change.
     pub fn namespace(&self) -> NamespaceId {
         NamespaceId::new(&self.namespace_id)
     }
 
-    /// The prompt or the skill, if it is one.
+    /// The key of the prompt or skill; `None` for a config.
     pub fn resource(&self) -> Option<Key> {
         let kind = self.resource_revision.and(Kind::parse(&self.group_name))?;
         Some(Key {
@@ -137,7 +137,7 @@ impl Proposed {
         })
     }
 
-    /// Calls `ask` with the name that permissions know it by.
+    /// Calls `ask` with the resource that permissions are checked against.
     pub fn as_permission<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
         match (self.resource(), &self.subject) {
             (Some(key), _) => ask(&Resource::ai(&key.namespace, Some(&key.name))),
@@ -146,7 +146,7 @@ impl Proposed {
         }
     }
 
-    /// How many others must approve it.
+    /// Number of approvals that this change requires.
     pub(super) fn needed(&self, rules: &Rules) -> u32 {
         match self.resource() {
             Some(key) => rules.needed_for_resource(&key),
@@ -163,18 +163,18 @@ impl Proposed {
             && self.resource_revision.is_some() == other.resource_revision.is_some()
     }
 
-    /// Whether the config still has the attributes that the change was made from.
+    /// Whether the config still has the attributes that the change is based on.
     pub fn has_attributes_of(&self, live: Option<&Live>) -> bool {
         self.old_attributes.is_empty() || live.is_none_or(|live| live.attributes_md5() == self.old_attributes)
     }
 
-    /// Whether the config still has the text and the attributes that the change was made from.
+    /// Whether the config still has the content and the attributes that the change is based on.
     pub fn is_made_from(&self, live: Option<&Live>) -> bool {
         live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.has_attributes_of(live)
     }
 
-    /// Whether this change goes on from the result of an earlier one: both were made from the same version, or this one from
-    /// the text of the other.
+    /// Whether this change builds on an earlier one: both have the same base version, or this one is based on the
+    /// other's content.
     pub fn continues(&self, earlier: &Proposed) -> bool {
         let attributes = [&self.old_attributes, &earlier.old_attributes];
         let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
@@ -186,14 +186,14 @@ impl Proposed {
 }
 
 impl Proposal {
-    /// Whether it changes something that one of these changes does.
+    /// Whether the proposal has a target in common with any of these changes.
     pub fn changes_any_of(&self, others: &[Proposed]) -> bool {
         self.configs
             .iter()
             .any(|own| others.iter().any(|other| own.has_target_of(other)))
     }
 
-    /// Whether both have a time, and this one is published first.
+    /// Whether both proposals are scheduled, and this one is published first.
     pub fn is_before(&self, other: &Proposal) -> bool {
         let times = self.due_ms().zip(other.due_ms());
         times.is_some_and(|(own, others)| (own, self.id) < (others, other.id))

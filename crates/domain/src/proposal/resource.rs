@@ -1,4 +1,5 @@
-//! A prompt or a skill as it is shown in a proposal: as data for the console, and as a listing for the command line.
+//! The view of a prompt or a skill in a proposal: structured data for the console, and a text listing for the command
+//! line.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +14,8 @@ use crate::model::Md5;
 
 /// Maximum number of versions whose contents are shown.
 const VERSIONS_SHOWN_MAX: usize = 4;
-/// Maximum size of the files that are shown of one version of a skill, in bytes. Others are shown by their MD5.
+/// Maximum total size of the files shown for one version of a skill, in bytes. The remaining files are represented by
+/// their MD5.
 const FILES_SHOWN_BYTES_MAX: usize = 1 << 20;
 
 /// A prompt or a skill before or after a proposed change. The fields are those of [`Resource`].
@@ -51,7 +53,7 @@ struct ShownContent {
 enum Content {
     Prompt(Prompt),
     Files(Vec<ShownFile>),
-    /// Why it cannot be read.
+    /// Why the content cannot be read.
     Error(String),
 }
 
@@ -62,16 +64,16 @@ struct ShownFile {
     bytes: usize,
     md5: String,
     is_executable: bool,
-    /// `None`: it is not text, or there is no room for it.
+    /// `None` if the file is binary or exceeds the size budget.
     text: Option<String>,
 }
 
 impl ShownResource {
-    /// A resource that is compared with `other`. It has the contents of the latest version, and of those that differ from
-    /// `other` or have other labels.
+    /// Builds the view of a resource for comparison with `other`. It includes the contents of the latest version, and
+    /// of the versions that differ from `other` in content or labels.
     ///
     /// # Errors
-    /// That of `content`, which reads a version.
+    /// Any error from `content`, which reads a version.
     pub fn of<E>(
         kind: Kind,
         resource: &Resource,
@@ -161,7 +163,7 @@ fn files_in(packed: &[u8]) -> Result<Vec<ShownFile>, String> {
     Ok(shown.collect())
 }
 
-/// The listing. Two of them can be compared line by line.
+/// A text listing, suitable for a line-by-line diff.
 impl fmt::Display for ShownResource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ShownResource {

@@ -1,4 +1,4 @@
-//! What is shown of a proposal to those who decide on it.
+//! The view of a proposal for its reviewers.
 
 use serde::Serialize;
 
@@ -8,50 +8,50 @@ use super::{Live, Proposal, Proposed};
 use crate::config::Publish;
 use crate::syntax::{self, Format};
 
-/// A proposal as it is shown.
+/// A proposal with its approval status, for display.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ShownProposal {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: Proposal,
-    /// How many others must approve; if it has ended, how many have.
+    /// Number of required approvals; for a finished proposal, the number received.
     pub needed: u32,
-    /// How many have. An approval of somebody who may not publish it any more does not count.
+    /// Number of valid approvals. An approval by a user who may no longer publish the proposal does not count.
     pub given: u32,
-    /// Whether enough of them have.
+    /// Whether there are enough approvals.
     pub is_approved: bool,
-    /// Whether a config was changed since it was made. Then it cannot be published before it is made anew.
+    /// Whether a config has changed since the proposal was created. It must then be revised before it can be published.
     pub is_outdated: bool,
 }
 
-/// Something that stands in the way of an open proposal.
+/// A problem that may block an open proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Warning {
-    /// It cannot be published as it is.
+    /// The proposal is outdated and cannot be published as it is.
     #[error("the proposal is outdated and cannot be published: create a new proposal")]
     Outdated,
-    /// It cannot get enough approvals.
+    /// Too few users can approve the proposal.
     #[error(
         "too few users can approve this proposal: grant more users permission to publish it. Accounts that are newer \
          than the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user \
          with the role ROLE_EMERGENCY can make the change"
     )]
     Nobody,
-    /// As [`Warning::Nobody`], for a proposal of rules.
+    /// Like [`Warning::Nobody`], for a proposal that sets rules.
     #[error(
         "too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it \
          again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency"
     )]
     NoAdministrator,
-    /// The rights that it needs at its time end before.
+    /// The required permissions expire before the scheduled time.
     #[error(
         "the permissions of the user who scheduled this proposal, or of an approver, expire before the scheduled \
          time: API tokens expire, and SSO and LDAP roles are valid for 30 days after a login. Log in again before \
          that time, or schedule an earlier time"
     )]
     RightsEnd,
-    /// It goes on from the proposal with this number.
+    /// The proposal builds on the proposal with this ID.
     #[error(
         "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
          fail if it fails"
@@ -59,51 +59,51 @@ pub enum Warning {
     After(u64),
 }
 
-/// A text in a proposal, with the one that is published now.
+/// Proposed content, together with the currently published content.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedText {
-    /// `None`: the config is removed.
+    /// The proposed content; `None` if the config is removed.
     pub content: Option<String>,
     /// Type of the config.
     pub r#type: Option<&'static str>,
-    /// The published text; `None`: there is none.
+    /// The published content; `None` if there is none.
     pub live: Option<String>,
-    /// MD5 of the published text; empty if there is none.
+    /// MD5 of the published content; empty if there is none.
     pub live_md5: String,
-    /// The text that it was made from, if that is not the published one and the history still has it.
+    /// The base content, if it differs from the published content and is still in the history.
     pub base: Option<String>,
-    /// What else is published with the text.
+    /// The attributes that are published with the content.
     pub attributes: Option<ProposedAttributes>,
     /// The attributes that would differ from the published ones.
     pub changed_attributes: Vec<AttributeChange>,
-    /// Whether somebody has changed the config since the proposal was made.
+    /// Whether the config has changed since the proposal was created.
     pub is_outdated: bool,
-    /// The first syntax error of the text, whether or not its namespace checks the syntax.
+    /// The first syntax error in the content, whether or not its namespace checks the syntax.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub syntax_error: Option<String>,
-    /// The change that is published at an earlier time, and that this one goes on from.
+    /// The earlier scheduled change that this one builds on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier: Option<Earlier>,
-    /// For a prompt or a skill: what `content` lists, as data.
+    /// For a prompt or a skill: `content` as structured data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource: Option<ShownResource>,
-    /// The same for `live`.
+    /// For a prompt or a skill: `live` as structured data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub live_resource: Option<ShownResource>,
 }
 
-/// The change of the same config at an earlier time.
+/// An earlier scheduled change of the same config.
 #[derive(Clone, Debug, Serialize)]
 pub struct Earlier {
-    /// Number of its proposal.
+    /// ID of its proposal.
     pub id: u64,
-    /// Its text; `None` for a removal.
+    /// The content of that change; `None` for a removal.
     pub content: Option<String>,
 }
 
 impl ProposedText {
-    /// The change of a config; without `publish` it is a removal.
+    /// Describes the change of a config; without `publish` it is a removal.
     pub fn of_config(proposed: &Proposed, publish: Option<&Publish>, live: Option<&Live>) -> ProposedText {
         let content = publish.map(|publish| lossy_text(&publish.content));
         let is_plain = |publish: &&Publish| {
@@ -128,7 +128,7 @@ impl ProposedText {
     }
 }
 
-/// A content as a text.
+/// Converts content to a string, replacing invalid UTF-8.
 pub fn lossy_text(content: &[u8]) -> String {
     String::from_utf8_lossy(content).into_owned()
 }

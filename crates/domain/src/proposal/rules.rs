@@ -1,4 +1,4 @@
-//! Which configs, prompts and skills only change through approved proposals.
+//! Approval rules: which configs, prompts and skills can only be changed through approved proposals.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use crate::model::{ConfigKey, NamespaceId};
 /// Maximum number of rules of a namespace.
 pub const RULES_MAX: usize = 100;
 
-/// Who has this role can change configs without an approval, if the request says why.
+/// Users with this role can change configs without approval, if the request gives a reason.
 pub const EMERGENCY: &str = "ROLE_EMERGENCY";
 
-/// Groups to which programs write by themselves, then those that stand for prompts and skills. A rule holds for one of them
-/// only if it names it.
+/// Groups that applications write to automatically, followed by the groups that represent prompts and skills. A rule
+/// applies to one of them only if it names the group explicitly.
 const NAMED_ONLY: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
@@ -33,44 +33,44 @@ const NAMED_ONLY: [&str; 9] = [
 /// The groups that rules must name to cover MCP servers, agents, prompts and skills.
 pub const AI_GROUPS: &[&str] = NAMED_ONLY.split_at(1).1;
 
-/// Configs of a group `prompt` or `skill` are configs like any other.
+/// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
 const OF_PROGRAMS: &[&str] = NAMED_ONLY.split_at(7).0;
 
 /// Maximum number of names in a list of an [`Outlook`].
 const NAMES_MAX: usize = 100;
 
-/// A rule of a namespace.
+/// An approval rule of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rule {
-    /// Group, in which `*` stands for any characters; empty for all.
+    /// Group pattern, with `*` as a wildcard; empty for all groups.
     pub group_name: String,
-    /// Data id, in the same form.
+    /// Data ID pattern, with the same syntax.
     pub data_id: String,
-    /// How many others must approve.
+    /// Number of approvals required from other users.
     pub approvals: u32,
-    /// Whether it also covers the prompts or skills that its group names. `state` sets this from feature level 4 on, so an
-    /// older rule covers only the configs of such a group.
+    /// Whether the rule also covers the prompts or skills that its group names. `state` sets this from feature level 4,
+    /// so an older rule covers only the configs of such a group.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
 }
 
-/// What rules mean for the people of a namespace.
+/// The effect of approval rules on the users of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Outlook {
-    /// For each rule, the first users who could approve all that it covers.
+    /// For each rule, the first users who could approve everything that it covers.
     pub approvers: Vec<Vec<String>>,
-    /// The first administrators. They approve lower rules.
+    /// The first administrators. They approve changes that relax the rules.
     pub administrators: Vec<String>,
-    /// Groups that no rule covers, because a rule must name them.
+    /// Groups that no rule covers, because a rule must name them explicitly.
     pub left_open: Vec<&'static str>,
-    /// Rules that too few people could satisfy.
+    /// Warnings about rules for which there are too few approvers.
     pub warnings: Vec<String>,
 }
 
 impl Outlook {
-    /// What these rules of a namespace mean with these users.
+    /// Computes the effect of a namespace's rules with the current users.
     pub fn of(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> Outlook {
         let users = |may: &dyn Fn(&str) -> bool| -> Vec<String> {
             let found = directory
@@ -132,7 +132,7 @@ impl Outlook {
 }
 
 impl Rule {
-    /// The rule as it is stored, at feature level 4 or below it.
+    /// The stored form of the rule, which depends on whether feature level 4 is active.
     #[must_use]
     pub fn stored(&self, is_level_4: bool) -> Rule {
         Rule {
@@ -163,7 +163,7 @@ impl Rules {
         }
     }
 
-    /// Whether any rule asks for approvals.
+    /// Whether any rule requires approvals.
     pub fn is_guarding(&self) -> bool {
         self.0.values().flatten().any(|rule| rule.approvals > 0)
     }
@@ -173,7 +173,7 @@ impl Rules {
         self.0.get(namespace).map_or(&[], Vec::as_slice)
     }
 
-    /// How many others must approve a change of this config.
+    /// Number of approvals required to change this config.
     pub fn needed(&self, key: &ConfigKey) -> u32 {
         if self.0.is_empty() {
             return 0;
@@ -183,7 +183,7 @@ impl Rules {
         needed.max().unwrap_or_default()
     }
 
-    /// How many others must approve a change of this prompt or skill. Below feature level 4 this is always 0.
+    /// Number of approvals required to change this prompt or skill. Below feature level 4 this is always 0.
     pub fn needed_for_resource(&self, key: &Key) -> u32 {
         let covers = |rule: &&Rule| {
             rule.covers_resources
@@ -198,18 +198,18 @@ impl Rules {
         needed.max().unwrap_or_default()
     }
 
-    /// Whether a rule of this namespace asks for approvals.
+    /// Whether a rule of this namespace requires approvals.
     pub fn guards(&self, namespace: &NamespaceId) -> bool {
         self.of(namespace).iter().any(|rule| rule.approvals > 0)
     }
 
-    /// Whether these rules ask for everything that the present ones of a namespace ask for.
+    /// Whether `wanted` is at least as strict as the current rules of a namespace.
     pub fn are_kept_by(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
         self.needed_to_set(namespace, wanted) == 0
     }
 
-    /// How many others must approve these rules of a namespace: as many as the strictest present one asks for, unless they
-    /// keep all present ones.
+    /// Number of approvals required to set these rules: that of the strictest current rule, unless they preserve all
+    /// current rules.
     pub(super) fn needed_to_set(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
         let keeps = |rule: &Rule| {
             let mut same = wanted

@@ -1,4 +1,4 @@
-//! Applying a range of committed entries.
+//! Applies a range of committed log entries.
 
 mod batch;
 mod follow;
@@ -61,13 +61,14 @@ pub struct AppliedRange {
 pub struct Applied {
     /// Log index of the command.
     pub index: Index,
-    /// Operation id given by the proposer; `None` when the envelope could not be read.
+    /// Operation ID assigned by the proposer; `None` if the envelope could not be decoded.
     pub operation: Option<OperationId>,
     /// Result of the command.
     pub outcome: Outcome,
 }
 
-/// Reason why this node can apply nothing further. The node stops; other nodes may be able to go on.
+/// A fatal error that prevents this node from applying more entries. The node stops; other nodes may be able to
+/// continue.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyFault {
     /// The entry was written by a newer version of the server.
@@ -75,7 +76,7 @@ pub enum ApplyFault {
     UnknownCommand {
         /// Index of the entry.
         index: Index,
-        /// What could not be understood.
+        /// The decoding error.
         #[source]
         source: CommandError,
     },
@@ -84,7 +85,7 @@ pub enum ApplyFault {
     UnknownConfiguration {
         /// Index of the entry.
         index: Index,
-        /// What could not be understood.
+        /// The decoding error.
         #[source]
         source: ConfigurationError,
     },
@@ -107,7 +108,7 @@ pub enum ApplyFault {
     /// A row that must exist is missing or cannot be read.
     #[error(transparent)]
     Row(#[from] RowError),
-    /// The tables could not be read again after a snapshot was installed.
+    /// The tables could not be reloaded after a snapshot was installed.
     #[error(transparent)]
     Reload(#[from] OpenError),
     /// The file of the snapshot to be installed no longer exists.
@@ -116,14 +117,14 @@ pub enum ApplyFault {
         /// Last log entry covered by the snapshot.
         last: Index,
     },
-    /// An earlier fault has stopped this state machine.
+    /// An earlier error has stopped this state machine.
     #[error("the state machine stopped after an earlier error; restart the node")]
     Stopped,
 }
 
 /// Changes made by the current range that are neither stored nor visible to readers yet.
 struct Pending {
-    /// To look up earlier rows that are not kept in memory.
+    /// Used to look up earlier rows that are not kept in memory.
     tables: Tables,
     batch: TablesBatch,
     /// Last entry included; `None` while there is none.
@@ -133,15 +134,15 @@ struct Pending {
     heads: HashMap<ConfigKey, HeadChange, SecretHash>,
     namespaces: Option<Namespaces>,
     access: Option<Directory>,
-    /// The registry that is followed from now on, if that has changed.
+    /// The new sync task, if it has changed.
     followed: Option<Option<Arc<Task>>>,
     documents: Option<Documents>,
     naming: naming::RowCache,
     /// Digest of the state with all changes of the range so far.
     digest: Digest,
-    /// Whether proposals or the rules that ask for them have changed.
+    /// Whether proposals or approval rules have changed.
     has_proposed: bool,
-    /// Id of the release that the present command belongs to; 0 if it is none.
+    /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
     /// One for each entry of the range.
     points: Vec<Point>,
@@ -170,7 +171,7 @@ impl Pending {
         }
     }
 
-    /// Makes room for these entries, as if each were a publish.
+    /// Reserves capacity for these entries, assuming that each is a publish.
     fn reserve(&mut self, entries: &[LogEntry]) {
         let count = entries.len();
         let bytes: usize = entries.iter().map(LogEntry::size_bytes).sum();
@@ -186,11 +187,11 @@ impl Pending {
 }
 
 impl State {
-    /// Applies the next committed entries. Their effects and the new applied point go into the tables as one batch, and
-    /// readers see them afterwards. (Trimming the history or the audit log begins a new batch.)
+    /// Applies the next committed entries. Their effects and the new applied point are written to the tables in one
+    /// batch, and then become visible to readers. (Trimming the history or the audit log starts a new batch.)
     ///
     /// # Errors
-    /// See [`ApplyFault`]. Nothing of the batch that failed is stored or visible.
+    /// See [`ApplyFault`]. No part of the failed batch is stored or visible.
     ///
     /// # Panics
     /// When the entries do not continue the chain of checksums at the applied point.
@@ -304,8 +305,8 @@ impl State {
             DedupResult::Fresh => {}
         }
         let outcome = match envelope.command {
-            // Checked before anything else: a node that knows this command must refuse it with the same outcome as a
-            // node that does not.
+            // Checked first, because a node that knows this command must reject it with the same outcome as a node that
+            // does not.
             _ if envelope.level > self.level => Outcome::Refused(InvalidCommand::FeatureLevel),
             Ok(_)
                 if envelope
@@ -319,7 +320,7 @@ impl State {
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
                     _ if self.level < LEVEL_4 || !command.is_release() => 0,
-                    // No earlier entry can be part of a later one.
+                    // A release can only start at an earlier entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
                 };
@@ -339,7 +340,7 @@ impl State {
         Ok(outcome)
     }
 
-    /// Carries out a command, and adds its row to the audit log.
+    /// Executes a command and appends its row to the audit log.
     fn execute_audited(
         &mut self,
         pending: &mut Pending,
@@ -404,7 +405,7 @@ impl State {
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::ConfigBatch(steps) => self.change_together(pending, &steps, index),
-            // Carried out by the caller, who knows the author.
+            // Executed by the caller, which knows the author.
             Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
                 let change = |all: &mut Namespaces| all.create(&wanted, index.0).map(drop);
@@ -449,7 +450,7 @@ impl State {
             _ => Outcome::ConfigUpdated(id),
         };
         if !publish.earlier.is_empty() && matches!((&edit.after, &formal), (After::Formal(_), None)) {
-            // Ids ascend within a history, so the row of this change comes last.
+            // IDs ascend within a history, so the row of this change comes last.
             edit.history.id = numbers(index, publish.earlier.len() as u64).history;
             self.store_earlier(pending, publish, index)?;
         }
@@ -463,8 +464,8 @@ impl State {
         Ok(outcome)
     }
 
-    /// Begins the history of a new config with what another registry knows of it, unless there is a history already. The
-    /// rows stay as long as new ones, whatever their age.
+    /// Seeds the history of a new config with the changes imported from another registry, unless a history already
+    /// exists. The rows get the same retention as new ones, regardless of their age.
     fn store_earlier(
         &mut self,
         pending: &mut Pending,
@@ -543,7 +544,7 @@ impl State {
         Ok(Outcome::ConfigsRemoved(count))
     }
 
-    /// Adds a row to the audit log, with the place where its user logs in.
+    /// Appends a row to the audit log, adding the identity source of its user.
     fn note_change(&mut self, pending: &mut Pending, mut record: audit::Record) {
         let source = match &pending.access {
             Some(access) => access.source_of(&record.user).cloned(),
@@ -554,7 +555,7 @@ impl State {
         self.audit.append(&mut pending.batch, record);
     }
 
-    /// The current version and variants of a config, including changes made by this range.
+    /// Returns the current stable and gray versions of a config, including changes made by this range.
     fn current(&self, pending: &Pending, key: &ConfigKey) -> Stored {
         let formal = pending
             .configs
@@ -633,8 +634,8 @@ impl State {
         Ok(())
     }
 
-    /// The head of a config's history, including changes made by this range. `formal` is the current formal version of
-    /// the config.
+    /// Returns the head of a config's history, including changes made by this range. `formal` is the current stable
+    /// version of the config.
     fn head(
         &self,
         pending: &Pending,
@@ -783,8 +784,8 @@ impl State {
         Ok(())
     }
 
-    /// Updates the heads of changed histories in memory. They are kept with the formal version of the config, if it
-    /// exists.
+    /// Updates the in-memory heads of changed histories. A head is stored with the stable version of its config, if
+    /// there is one.
     fn keep_heads(
         &mut self,
         heads: &HashMap<ConfigKey, HeadChange, SecretHash>,
@@ -795,8 +796,8 @@ impl State {
             let formal = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {
-                // A variant changed or the history was trimmed: the formal version itself is unchanged, but its history
-                // mark is not.
+                // A gray version changed or the history was trimmed, so only the history mark of the stable version
+                // changes.
                 configs.entry(key.clone()).or_insert(Some(entry)).as_mut()
             } else {
                 None
@@ -837,8 +838,8 @@ impl HistoryHead {
         self.oldest == self.next
     }
 
-    /// An empty history has no row for its head, so its numbers start again. The head in memory is reset at once:
-    /// otherwise the next number would depend on where a batch ended, and nodes would differ.
+    /// Normalizes the head of an empty history, which has no head row, so its numbering restarts. The in-memory head
+    /// must be reset immediately. Otherwise the next number would depend on batch boundaries, and nodes would diverge.
     fn normal(self) -> HistoryHead {
         if self.is_empty() {
             HistoryHead::default()
@@ -848,8 +849,8 @@ impl HistoryHead {
     }
 }
 
-/// Adds the newest row to a history and removes the oldest rows beyond the limit. `is_own` is false for a change that another
-/// registry has made. Returns the day of the row.
+/// Appends a row to a history and removes the oldest rows beyond the limit. `is_own` is false for a change imported
+/// from another registry. Returns the day of the row.
 fn append_history(
     batch: &mut TablesBatch,
     head: &mut HistoryHead,
@@ -859,8 +860,8 @@ fn append_history(
 ) -> u64 {
     let key = &row.key;
     let written_ms = if is_own { row.at_ms } else { authorship.now_ms };
-    // Within a history days never decrease, whatever the clocks of the proposers say. So a trim only ever removes rows
-    // from the start of a history.
+    // Days never decrease within a history, regardless of the proposers' clocks. So a trim only ever removes rows from
+    // the start of a history.
     let day = if head.is_empty() {
         day_of(written_ms)
     } else {
@@ -889,7 +890,7 @@ fn append_history(
     day
 }
 
-/// Lowest id among those created by the log entry at `index`.
+/// Returns the lowest ID that the log entry at `index` can allocate.
 pub fn first_id(index: Index) -> u64 {
     index.0 << POSITION_BITS
 }
@@ -910,7 +911,7 @@ pub(super) fn numbers(index: Index, position: u64) -> Numbers {
     }
 }
 
-/// MD5s of the version that a change concerns, before and after it.
+/// Returns the MD5s of the affected version before and after a change.
 fn changed_md5s(after: &After, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
     let formal = formal.map(|entry| entry.md5);
@@ -934,7 +935,7 @@ fn changed_in(after: &After, formal: Option<&Entry>, grays: &GrayVersions) -> Di
     before.unwrap_or_default()
 }
 
-/// Days since 1970 in UTC. Earlier times count as day 0.
+/// Converts a time to days since the Unix epoch, in UTC. Earlier times map to day 0.
 pub(super) fn day_of(ms: i64) -> u64 {
     ms.div_euclid(DAY_MS).try_into().unwrap_or(0)
 }

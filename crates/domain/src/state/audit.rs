@@ -1,5 +1,5 @@
-//! The audit log: one row for each change that somebody makes to configs, namespaces, service settings, switches, users
-//! or permissions. Written from feature level [`ACCESS_LEVEL`] on.
+//! The audit log: one row for each user change to configs, namespaces, service settings, switches, users or
+//! permissions. Written since feature level [`ACCESS_LEVEL`].
 //!
 //! Rows are numbered without gaps. At most [`ROWS_MAX`] rows are kept; the oldest are removed first, and rows can also
 //! be removed by age.
@@ -23,7 +23,7 @@ use crate::proposal::Edit as ProposalEdit;
 /// Maximum number of rows kept. Part of the log format, as are the limits in `state/mod.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
 
-/// Beginning of the reason of a change that was made in an emergency.
+/// Prefix of the reason for an emergency change.
 pub(super) const EMERGENCY_MARK: &str = "emergency: ";
 
 /// Maximum length of a switch's value in an audit row.
@@ -32,47 +32,48 @@ const VALUE_BYTES_MAX: usize = 256;
 /// One row: who changed what.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
-    /// Time of the change by the clock of the node that received the request, ms since the epoch.
+    /// Time of the change on the node that received the request, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// The authenticated user. Without a login: the name given by the client, or an empty text.
+    /// The authenticated user. For an unauthenticated request, the name given by the client, or an empty string.
     pub user: String,
     /// Address of the client.
     pub address: String,
     /// Kind of change, such as `config.publish`.
     pub action: String,
-    /// Name of what was changed.
+    /// Name of the changed object.
     pub target: String,
-    /// Reason for the change of a config, as its author says; may be empty. Rows written below feature level 3 have none, and
-    /// no MD5s.
+    /// The author's reason for a config change; may be empty. Rows written below feature level 3 have no reason and no
+    /// MD5s.
     pub reason: String,
-    /// MD5 of the text of a config before the change, if there was one.
+    /// MD5 of the config content before the change, if the config existed.
     pub old_md5: Option<Md5>,
-    /// MD5 of its text after the change; `None` if it was removed.
+    /// MD5 of the config content after the change; `None` if the config was removed.
     pub new_md5: Option<Md5>,
-    /// Where the user logs in: `ldap`, or the address of a provider. Empty for users with a password here, and without a
-    /// login.
+    /// The identity source of the user: `ldap`, or the URL of an SSO provider. Empty for local users and
+    /// unauthenticated requests.
     pub source: String,
-    /// Id of the release that has made the change; 0 for other changes, and below feature level 4.
+    /// ID of the release that made the change; 0 for other changes, and below feature level 4.
     pub release: u64,
-    /// For a prompt or a skill the [`VersionChange`], and [`Record::ADDED`] for a new webhook. From feature level 4 on.
+    /// The [`VersionChange`] for a prompt or a skill, or [`Record::ADDED`] for a new webhook. Recorded since feature
+    /// level 4.
     pub detail: String,
 }
 
 impl Record {
-    /// The detail of a row that has added a webhook.
+    /// The detail of a row that records a new webhook.
     pub const ADDED: &str = "added";
 
-    /// What has become of a version of a prompt or a skill, if exactly one has changed.
+    /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
     pub fn version_change(&self) -> Option<VersionChange> {
         VersionChange::parse(&self.detail)
     }
 
-    /// The reason without its mark, if the change was made in an emergency.
+    /// Returns the reason without its prefix, if this was an emergency change.
     pub fn emergency(&self) -> Option<&str> {
         self.reason.strip_prefix(EMERGENCY_MARK)
     }
 
-    /// Number of the proposal that a target names after the first config, and the text behind the number.
+    /// Parses the proposal number that follows the first config in a target. Also returns the text after the number.
     pub fn proposal_in(target: &str) -> Option<(u64, &str)> {
         let (_, behind) = target.rsplit_once(" proposal ")?;
         let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
@@ -134,8 +135,8 @@ pub(super) struct Md5Change {
     pub(super) new: Option<Md5>,
 }
 
-/// Whether a change of a config gets a row. From level 4 on, a publish that changes nothing gets none: a program that
-/// repeats it would push all other rows out. `formal` and `grays` are the versions before the change.
+/// Whether a config change is audited. Since level 4, a no-op publish is not, because a client that repeats it would
+/// evict all other rows. `formal` and `grays` are the versions before the change.
 pub(super) fn is_recorded(
     edit: &ConfigEdit,
     formal: Option<&Entry>,
@@ -154,7 +155,7 @@ pub(super) fn is_recorded(
     }
 }
 
-/// The row for a change of a config.
+/// Builds the row for a config change.
 pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record {
     let has_all = level >= LEVEL_3;
     let md5s = if has_all { md5s } else { Md5Change::default() };
@@ -208,9 +209,10 @@ pub(super) fn is_change(outcome: Outcome) -> bool {
     )
 }
 
-/// Action and target of a command, for its audit row. They never contain a content, password or token. `None` when the
-/// row is made elsewhere (configs), or when the command is not an administrative change. `level` is the feature level of the
-/// cluster, because all nodes must make the same row. `apply/subject.rs` names what only the state can name.
+/// Returns the action and target for the audit row of a command. They never contain config content, passwords or
+/// tokens. `None` if the row is built elsewhere (configs), or if the command is not an administrative change. `level`
+/// is the feature level of the cluster, because all nodes must build the same row. `apply/subject.rs` supplies targets
+/// that only the state knows.
 pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {
         Command::NamespaceCreate(wanted) => (Action::NamespaceCreate, wanted.id.to_string()),
@@ -289,7 +291,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
         };
         return Some((Action::SwitchSet, format!("{name}={value}")));
     }
-    // Other names are those of positions, which the server writes by itself.
+    // Other names are delivery positions, which the server writes itself.
     let (entry, number) = name.split_once(':')?;
     let action = if value.is_empty() {
         Action::WebhookRemove
@@ -300,19 +302,19 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
     (entry == document::WEBHOOK).then_some((action, name))
 }
 
-/// The name in the stored value of a webhook.
+/// Extracts the name from the stored value of a webhook.
 pub(super) fn webhook_name(value: &str) -> Option<String> {
     let hook: serde_json::Value = serde_json::from_str(value).ok()?;
     Some(hook.get("name")?.as_str()?.to_owned())
 }
 
-/// The number and the figures in the stored value of a limit.
+/// Formats the number and the thresholds of a stored limit.
 pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
     let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
     Some(format!("{} ({limit})", name.strip_prefix(document::LIMIT)?))
 }
 
-/// What an operator has changed of instances, such as `taken out`.
+/// Describes an operator's change to instances, such as `taken out`.
 fn describe_patch(patch: &OverridePatch) -> String {
     let OverridePatch {
         weight,
@@ -349,7 +351,7 @@ fn describe_resource(put: &Put) -> (Action, String) {
 
 fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
     let (action, id) = match edit {
-        // The number is known when it is applied.
+        // The proposal number is assigned during apply.
         ProposalEdit::Open { .. } => return Some((Action::ProposalOpen, String::new())),
         ProposalEdit::SetRules(wanted) => return Some((Action::ApprovalsSet, wanted.namespace_id.clone())),
         ProposalEdit::Comment { .. } | ProposalEdit::DropTexts { .. } => return None,

@@ -1,11 +1,11 @@
-//! Which parts of the state a backup contains, how they change when a new cluster is made from it, and how its rows are
-//! read.
+//! Defines which parts of the state a backup contains, how they change when restored into a new cluster, and how backup
+//! rows are decoded.
 //!
-//! [`StoredKind`] says which backups contain a kind, and whether it has a secret.
+//! [`StoredKind`] defines which backups contain a kind, and whether it has secrets.
 //!
-//! From feature level 3 on, a backup contains the secrets that sign login tokens, because applications keep their tokens
-//! for hours ([`crate::access::TokenSecrets`]). Clusters below that level cannot tell tokens of the cluster before a
-//! restore from their own, so a new password would not end them.
+//! Since feature level 3, a backup contains the secrets that sign login tokens, because applications keep their tokens
+//! for hours ([`crate::access::TokenSecrets`]). A cluster below that level cannot distinguish tokens issued before a
+//! restore from its own, so a password change would not revoke them.
 
 use std::io;
 
@@ -28,29 +28,30 @@ use crate::namespace::Namespace;
 pub struct BackupScope {
     /// Users, their permissions, API tokens and the audit log.
     pub users: bool,
-    /// Everything that [`has_secret`] finds. Counts only with `users`.
+    /// Everything that [`has_secret`] detects. Ignored unless `users` is set.
     pub secrets: bool,
 }
 
 impl BackupScope {
-    /// Whether the backup contains secrets. One without users is made for others, so it never does.
+    /// Whether the backup contains secrets. A backup without users is meant for sharing, so it never does.
     pub fn has_secrets(self) -> bool {
         self.users && self.secrets
     }
 }
 
-/// A row of a backup.
+/// A decoded row of a backup.
 #[derive(Debug)]
 pub enum Stored {
-    /// Formal version of a config.
+    /// Stable version of a config.
     Config(Box<Detail>),
-    /// Variant of a config.
+    /// Gray version of a config.
     Variant(Box<Gray>),
-    /// Earlier change of a config. The rows of a config follow each other, oldest first.
+    /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
         /// The change; without its content if `content_follows`.
         row: Box<History>,
-        /// The content is that of the next change of the formal version, or that of the config if there is none.
+        /// The content is that of the next change to the stable version, or that of the current config if there is
+        /// none.
         content_follows: bool,
     },
     /// A namespace created by a user.
@@ -64,7 +65,7 @@ pub enum Stored {
 }
 
 impl Reader {
-    /// When the cluster was restored from a backup, ms since the epoch; 0 if it never was.
+    /// Returns when the cluster was restored from a backup, as Unix time in milliseconds; 0 if never.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -78,7 +79,7 @@ impl Reader {
     /// feature level at it.
     ///
     /// # Errors
-    /// An error of `out`, or tables that cannot be read.
+    /// Writing to `out` or reading the tables failed.
     pub fn write_backup(
         &self,
         out: impl io::Write,
@@ -104,7 +105,7 @@ impl Reader {
     }
 }
 
-/// What a backup has of a row; `None` if it leaves the row out.
+/// Returns the row as it appears in a backup; `None` if it is omitted.
 fn in_backup(
     scope: BackupScope,
     level: u32,
@@ -127,7 +128,7 @@ fn in_backup(
     }
 }
 
-/// A row of no known kind is an error, because it may hold a secret.
+/// Returns the kind of a row. An unknown kind is an error, because the row may contain a secret.
 fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     StoredKind::of_row(table, key).ok_or_else(|| RowError {
         table: "(unknown)",
@@ -135,7 +136,7 @@ fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     })
 }
 
-/// A row without its secret; `None` if nothing of it is left.
+/// Strips the secret from a row; `None` if nothing remains.
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
     Ok(match (kind.secret(), table) {
         (Secret::None, _) => Some(row),
@@ -153,7 +154,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
             | rows::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
-        // A secret that no arm above takes out of its row must not be given away either.
+        // If no arm above strips the secret, omit the row so that the secret cannot leak.
         (Secret::Whole | Secret::Part(_), _) => None,
     })
 }
@@ -161,7 +162,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
 /// Whether a row of a backup has a secret, see [`StoredKind::secret`].
 ///
 /// # Errors
-/// A row that this version cannot read.
+/// This version cannot decode the row.
 pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
     Ok(without_secret(kind_of(*table, key)?, *table, row.clone())?.as_ref() != Some(row))
 }
@@ -172,7 +173,7 @@ pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), no
     match row {
         (rows::LEVEL, _, row) => match rows::read_level(row.clone()) {
             Ok(level) => rows::level(level, now_ms),
-            // The node refuses to start with this row, and says why.
+            // The node fails to start with this row and reports the reason.
             Err(_) => row.clone(),
         },
         (rows::MEMBERSHIP, ..) => rows::membership(point.id.index, configuration),
@@ -187,10 +188,10 @@ pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), no
     }
 }
 
-/// Reads a row of a backup.
+/// Decodes a row of a backup.
 ///
 /// # Errors
-/// A row that this version cannot read.
+/// This version cannot decode the row.
 pub fn stored((table, key, value): Row) -> Result<Stored, RowError> {
     Ok(match table {
         rows::CONFIGS => Stored::Config(Box::new(rows::read_config(&key, value)?)),

@@ -62,9 +62,9 @@ pub const REMOVE_BATCH_MAX: usize = 4_096;
 /// Maximum number of instances, services or check results in one naming command. Each is read from the tables while
 /// applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
-/// Maximum number of leases, waits and offers that one command ends.
+/// Maximum number of leases, waits and offers that one command can end.
 pub const LOCK_ENDS_MAX: usize = 1_024;
-/// Maximum number of earlier changes that a publish brings with it.
+/// Maximum number of imported history entries in one publish.
 pub const EARLIER_MAX: usize = 1_000;
 /// Maximum number of changes in a batch of configs.
 pub const BATCH_STEPS_MAX: usize = 1_000;
@@ -73,30 +73,29 @@ pub const NAMING_SWITCH_BYTES_MAX: usize = 16 << 10;
 
 /// A change of the replicated state.
 ///
-/// Commands are deterministic. The proposer puts times, hashes and random ids into the command; applying it depends
-/// only on these, on the state and on the log index.
+/// Commands are deterministic. The proposer puts times, hashes and random IDs into the command; applying it depends
+/// only on these, the state and the log index.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
-    /// Opens the session named by the operation id. Must be the first command of a session.
+    /// Opens the session identified by the operation ID. Must be the first command of a session.
     OpenSession,
-    /// Publishes a config or a variant of it.
+    /// Publishes the stable version or a gray version of a config.
     ConfigPut(Box<Publish>),
-    /// Removes a config or a variant of it.
+    /// Removes the stable version or a gray version of a config.
     ConfigRemove(Removal),
-    /// Removes the formal versions of several configs, as chosen from a listing.
+    /// Removes the stable versions of several configs that were selected from a listing.
     ConfigRemoveBatch {
-        /// At most [`REMOVE_BATCH_MAX`]. A config whose id differs was deleted and created again after the listing; it
+        /// At most [`REMOVE_BATCH_MAX`]. A config with a different ID was deleted and recreated after the listing, and
         /// is kept.
         configs: Vec<(ConfigKey, ConfigId)>,
         /// Author, time, address and reason.
         authorship: Authorship,
     },
-    /// Publishes and removes versions of configs together, or changes nothing: at most [`BATCH_STEPS_MAX`]. Needs feature
-    /// level 3.
+    /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
     ConfigBatch(Vec<Step>),
     /// Changes a prompt or a skill. Needs feature level 3.
     Resource(Box<Put>),
-    /// Changes a proposal, or the rules that ask for proposals. Needs feature level 3.
+    /// Changes a proposal or the approval rules. Requires feature level 3.
     Proposal(Box<ProposalEdit>),
     /// Creates a namespace.
     NamespaceCreate(NamespaceData),
@@ -106,11 +105,11 @@ pub enum Command {
     NamespaceDelete(NamespaceId),
     /// Removes history rows by age.
     TrimHistory {
-        /// Removes rows of whole days (UTC) that ended before this time.
+        /// Removes the rows of full days (UTC) that ended before this time.
         before_ms: i64,
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
-        /// Rows from this one on are kept, whatever their time. Needs feature level 5.
+        /// This row and all later ones are kept, regardless of their time. Requires feature level 5.
         retained: Option<RetainedRow>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
@@ -121,7 +120,7 @@ pub enum Command {
     Access(Box<Edit>),
     /// Acquires, renews, releases or expires locks. Needs feature level 2.
     Lock(Box<crate::lock::Edit>),
-    /// Changes what the cluster remembers of a registry that it follows. Needs feature level 3.
+    /// Changes the sync task or its records. Requires feature level 3.
     Follow(Box<crate::follow::Edit>),
     /// Removes audit rows by age. Needs feature level 2.
     TrimAudit {
@@ -136,50 +135,50 @@ pub enum Command {
 /// wrong clock, or was imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetainedRow {
-    /// Id of the row.
+    /// ID of the row.
     pub id: u64,
     /// Day of the row, counted from the epoch.
     pub day: u64,
 }
 
-/// What the author of a command is, as far as approvals depend on it.
+/// The type of a command's author, which determines how approval rules apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Standing {
-    /// A program, a client without a login, the server itself, or not known.
+    /// An application, an unauthenticated client, the server itself, or unknown.
     #[default]
     Program,
     /// A user who has logged in.
     Person,
-    /// The server while it copies what another registry has.
+    /// The server, when it syncs changes from a remote registry.
     Follower,
 }
 
-/// The user behind a command.
+/// The user who issued a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Author {
-    /// Time on the proposer's clock, ms since the epoch.
+    /// Time on the proposer's clock, as Unix time in milliseconds.
     pub now_ms: i64,
-    /// The authenticated user; empty without a login.
+    /// The authenticated user; empty for an unauthenticated request.
     pub user: String,
     /// Peer address of the client's connection; empty for commands of the server itself.
     pub address: String,
-    /// What the author is. Anything but a program needs feature level 3.
+    /// The type of the author. Any type other than a program requires feature level 3.
     pub standing: Standing,
-    /// Why the author cannot wait for approvals; empty: there is no emergency. Needs feature level 3.
+    /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
-    /// Set if the author wants the id of the release: that of its first entry, or 0 in the first entry. The outcome is then
-    /// [`Outcome::Released`](super::Outcome::Released). Needs feature level 4.
+    /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
+    /// first entry. The outcome is then [`Outcome::Released`](super::Outcome::Released). Requires feature level 4.
     pub release: Option<u64>,
     /// The reason for a change of a prompt or a skill; changes of configs carry their own. Only together with `release`.
     pub reason: String,
 }
 
-/// A command with its operation id and author, as stored in the log.
+/// A command with its operation ID and author, as stored in the log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Envelope {
     /// Identifies the proposer and the operation.
     pub operation: Option<OperationId>,
-    /// All operations of the session below this counter have been answered and will not be proposed again.
+    /// All operations of the session below this counter have completed and will not be proposed again.
     pub low_watermark: u64,
     /// Feature level needed by the command.
     pub level: u32,
@@ -188,7 +187,7 @@ pub struct Envelope {
     /// The [revision](crate::access::Directory::revision) against which the proposer checked the author's permissions.
     /// Present from feature level 5 on.
     pub access_revision: Option<u64>,
-    /// The command, or the reason why it cannot be carried out.
+    /// The command, or the reason why it cannot be executed.
     pub command: Result<Command, CommandError>,
 }
 
@@ -310,8 +309,9 @@ impl Command {
         super::audit::describe(self, LEVEL_3).is_some()
     }
 
-    /// The namespaces whose configs or persistent instances this command changes, and a namespace that it deletes. Changes
-    /// of settings are not meant: each cluster has its own. Nor are removals of variants, which are never copied.
+    /// Returns the namespaces whose configs or persistent instances this command changes, and any namespace that it
+    /// deletes. Excludes changes to settings, which are local to each cluster, and removals of gray versions, which are
+    /// never copied.
     pub fn changed_namespaces(&self) -> Vec<NamespaceId> {
         match self {
             Command::ConfigPut(publish) => vec![publish.key.namespace_id()],
@@ -359,7 +359,7 @@ impl Command {
         }
     }
 
-    /// Returns whether this command changes configs, a prompt or a skill, so that its rows get the id of a release.
+    /// Returns whether this command changes configs, a prompt or a skill, so that its rows get a release ID.
     pub(super) fn is_release(&self) -> bool {
         match self {
             Command::ConfigPut(_)
@@ -372,7 +372,7 @@ impl Command {
         }
     }
 
-    /// Returns whether a rule may ask for approvals of this command.
+    /// Returns whether an approval rule can apply to this command.
     pub fn can_need_approval(&self) -> bool {
         matches!(
             self,
@@ -386,9 +386,9 @@ impl Command {
         )
     }
 
-    /// Returns whether the command is accepted when the disk is nearly full. This holds for commands that remove a kind
-    /// that [may be removed then](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could
-    /// not propose them.
+    /// Returns whether the command is accepted when the disk is nearly full. That is true for commands that delete a
+    /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could not
+    /// propose them.
     pub fn frees_space(&self) -> bool {
         use crate::follow::Edit as FollowEdit;
         use StoredKind as K;
@@ -494,8 +494,8 @@ impl Command {
         }
     }
 
-    /// Below [`LEVEL_3`], rules in the format of Nacos 3.2 were of an unknown kind, and publishing them was refused. It must
-    /// still be, when an old log is applied again.
+    /// Below [`LEVEL_3`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
+    /// Replaying an old log must still reject them.
     fn understood_at(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
             && let Variant::Gray { rule, .. } = &mut publish.variant
@@ -564,8 +564,8 @@ impl Envelope {
     /// Decodes the payload of a log entry.
     ///
     /// # Errors
-    /// Only when not even the operation id can be read. An error in the command itself is returned inside the envelope,
-    /// because its operation id is still recorded.
+    /// Only if even the operation ID cannot be decoded. An error in the command itself is returned inside the envelope,
+    /// because its operation ID is still recorded.
     pub fn decode(payload: &Bytes) -> Result<Envelope, CommandError> {
         match payload.first() {
             Some(&ENVELOPE_VERSION) => {}

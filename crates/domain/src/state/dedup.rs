@@ -1,13 +1,13 @@
-//! Sessions and operation ids: an operation that is proposed several times under one id is applied once.
+//! Sessions and operation IDs: an operation that is proposed several times under one ID is applied once.
 //!
-//! A proposer that forwarded an operation may get no answer, because the leader failed or could not be reached. It then
-//! sends the operation again, and both copies may end up in the log. The state therefore remembers for each node its
-//! current session, which operations of that session were applied, and their outcomes.
+//! A proposer that forwards an operation may get no response, because the leader failed or was unreachable. It then
+//! retries, and both copies may end up in the log. So for each node, the state records its current session, which
+//! operations of that session were applied, and their outcomes.
 //!
-//! This memory is bounded:
-//! - Each command carries the proposer's *low watermark*: all operations below it have been answered and are never sent
-//!   again. Their outcomes are forgotten, and a late copy of such an operation is *not applied*.
-//! - At most [`WINDOW`] counters are remembered in any case. The proposer has fewer operations in flight.
+//! This data is bounded:
+//! - Each command carries the proposer's *low watermark*: all operations below it have completed and are never retried.
+//!   Their outcomes are discarded, and a late copy of such an operation is *not applied*.
+//! - At most [`WINDOW`] counters are retained in any case. The proposer has fewer operations in flight.
 //! - A restarted node opens a new session, which closes its previous one. Operations of a closed session are never
 //!   applied, so copies that were in transit during the restart have no effect.
 //! - Removing a member closes its session.
@@ -15,9 +15,9 @@
 //! An operation rejected for one of these reasons gets the outcome *unknown*, because an earlier copy may have been
 //! applied.
 //!
-//! Sessions and outcomes lie in two tables and are written in the same batch as the effects of the commands. Outcomes
-//! are stored in blocks of [`BLOCK`] counters: one row per block instead of one per operation. The contents of a block
-//! depend on the session alone, not on how the log was split into batches.
+//! Sessions and outcomes are stored in two tables, and are written in the same batch as the effects of the commands.
+//! Outcomes are stored in blocks of [`BLOCK`] counters: one row per block instead of one per operation. The contents of
+//! a block depend only on the session, not on how the log was split into batches.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,14 +27,14 @@ use super::outcome::Outcome;
 use crate::model::OperationId;
 use crate::seeded::{self, Bug};
 
-/// Maximum number of a session's operations whose outcomes are remembered. Part of the log format, as are the limits in
+/// Maximum number of operations per session whose outcomes are retained. Part of the log format, as are the limits in
 /// `state/mod.rs`.
 pub const WINDOW: u64 = 65_536;
 
 /// Number of operations whose outcomes share a row. Part of the log format.
 pub(super) const BLOCK: u64 = 64;
 
-/// What to do with a command, according to its operation id.
+/// The result of checking the operation ID of a command for duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DedupResult {
     /// Not seen before: apply the command and [`Sessions::record`] its outcome.
@@ -49,7 +49,7 @@ pub(super) enum DedupResult {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sessions {
     nodes: BTreeMap<NodeId, Session>,
-    /// Differences to the tables, collected until [`Sessions::take_changes`].
+    /// Changes not yet written to the tables, collected until [`Sessions::take_changes`].
     changes: Changes,
 }
 
@@ -67,7 +67,7 @@ pub(super) struct Session {
     pub(super) outcomes: BTreeMap<u64, Outcome>,
 }
 
-/// Rows that must be written again, with their contents taken from the sessions at that time.
+/// Dirty rows. Their contents are read from the sessions when they are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Changes {
     /// Nodes whose session row has changed.
@@ -93,8 +93,8 @@ impl Sessions {
         self.nodes.get(&node)
     }
 
-    /// Opens the session of this operation if it is newer than the current session of the node, which is closed
-    /// thereby. A repeated or an older `OpenSession` changes nothing.
+    /// Opens the session of this operation if it is newer than the node's current session, which it closes. A repeated
+    /// or older `OpenSession` changes nothing.
     ///
     /// `members` is the current membership. A node that is not a member with this incarnation cannot open a session:
     /// otherwise a late copy would give a removed node a session again.
@@ -167,7 +167,7 @@ impl Sessions {
         if !current || session.closed {
             return DedupResult::Unknown;
         }
-        // A watermark above the operation's own counter would be a contradiction and is lowered. The window ends at the
+        // A watermark above the operation's own counter is contradictory, so it is clamped. The window ends at the
         // newest operation.
         let counter = operation.counter;
         let window_start = counter.saturating_sub(WINDOW - 1);

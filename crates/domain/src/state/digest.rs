@@ -1,22 +1,22 @@
 //! A digest of the whole replicated state. Nodes compare digests to check that their states are equal.
 //!
-//! The digest is the wrapping 128-bit sum of the hashes of all included rows. A change subtracts the hash of what was
-//! there and adds that of what is there now, so a write costs two short hashes, however large the state is. The digest
-//! depends neither on the order of rows nor on how the log was split into ranges. After a start or the installation of
-//! a snapshot it is computed from all rows ([`super::Loaded`]).
+//! The digest is the wrapping 128-bit sum of the hashes of all included rows. A change subtracts the hash of the old
+//! row and adds that of the new one, so a write costs two short hashes regardless of the size of the state. The digest
+//! depends neither on the order of rows nor on how the log was split into ranges. After startup or a snapshot
+//! installation, it is computed from all rows ([`super::Loaded`]).
 //!
-//! | counts | by |
+//! | Included data | Hashed fields |
 //! |---|---|
-//! | configs, their variants | name, id, MD5, times, type, application, tags and encrypted data key |
-//! | namespaces, feature level, membership | all of it |
-//! | persistent instances, what is set for services, clusters, instances; switches of naming; users, roles, permissions, API tokens, access settings; locks | the stored row |
+//! | configs and their gray versions | key, ID, MD5, times, type, application, tags and encrypted data key |
+//! | namespaces, feature level, membership | all fields |
+//! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, access settings; locks | the stored row |
 //!
-//! Not included are history rows, the other attributes and the author of a config, and the outcomes of operations. The
-//! digest is always compared together with the checksum of the last applied entry ([`super::Point`]). That checksum
-//! depends on all entries before it, so two different *logs* are detected even if the digests are equal.
+//! The digest excludes history rows, the other attributes and the author of a config, and the outcomes of operations.
+//! It is always compared together with the checksum of the last applied entry ([`super::Point`]). That checksum depends
+//! on all earlier entries, so diverging *logs* are detected even if the digests are equal.
 //!
-//! IMPORTANT: nodes of different versions compare these numbers. Whoever changes what is hashed, or how, raises
-//! [`DEFINITION`]; the test of a fixed workload in `tests/digest.rs` fails otherwise.
+//! IMPORTANT: nodes of different versions compare these values. Increment [`DEFINITION`] when you change what is hashed
+//! or how; otherwise the fixed-workload test in `tests/digest.rs` fails.
 
 use std::ops::{AddAssign, SubAssign};
 
@@ -29,7 +29,7 @@ use crate::config::{Entry, Gray};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 
-/// Version of this definition. Digests made by different definitions cannot be compared.
+/// Version of the digest algorithm. Digests of different versions cannot be compared.
 pub const DEFINITION: u32 = 1;
 
 /// A sum of hashes of rows.
@@ -116,8 +116,7 @@ impl Digest {
     }
 }
 
-/// The fields of a row, one after the other. Texts are preceded by their length, so that different rows never have the
-/// same encoding.
+/// The concatenated fields of a row. Strings are length-prefixed, so different rows never have the same encoding.
 struct Fields(Vec<u8>);
 
 impl Fields {

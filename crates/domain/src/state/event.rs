@@ -1,4 +1,4 @@
-//! Changes of the state, reported to the parts that notify clients.
+//! State change events for the components that notify clients.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::naming::Replicated;
 /// A change of the replicated state. Events are delivered in log order, after the change has become visible to readers.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// Clients that listen to this config may see another version than before.
+    /// Listeners of this config may now see a different version.
     ConfigChanged {
         /// The config.
         key: ConfigKey,
@@ -31,9 +31,9 @@ pub enum Event {
         /// Log index of the change.
         index: Index,
     },
-    /// Something that the registry keeps a copy of has changed.
+    /// A replicated item that the service registry caches has changed.
     NamingChanged {
-        /// What has changed, with its new value.
+        /// The changed item with its new value.
         change: Replicated,
         /// Log index of the change.
         index: Index,
@@ -49,7 +49,7 @@ pub enum Event {
     },
     /// The holder or the queue of a lock has changed.
     LockChanged {
-        /// Which lock.
+        /// The key of the lock.
         key: lock::LockKey,
         /// New state of the lock.
         lock: Arc<lock::Lock>,
@@ -58,14 +58,14 @@ pub enum Event {
     },
     /// A prompt or a skill has changed.
     ResourceChanged {
-        /// Which one.
+        /// The key of the prompt or skill.
         key: Key,
         /// The new state; `None` if it was deleted.
         resource: Option<Arc<Resource>>,
         /// Log index of the change.
         index: Index,
     },
-    /// A proposal, or a rule for approvals, has changed.
+    /// A proposal or an approval rule has changed.
     ProposalsChanged {
         /// Log index of the change.
         index: Index,

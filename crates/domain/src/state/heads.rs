@@ -1,8 +1,8 @@
 //! The heads of config histories, kept in memory.
 //!
-//! Each write to a config needs the head of its history. A lookup in the tables would become slower with the number of
-//! configs, so the head is kept in eight bytes beside the formal version. A name without a formal version has no
-//! history, unless it is one of the [`Orphans`]; only for these are the tables read.
+//! Each write to a config needs the head of its history. A table lookup would slow down as the number of configs grows,
+//! so the head is cached in eight bytes next to the stable version. A key without a stable version has no history
+//! unless it is one of the [`Orphans`]; the tables are read only for those.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -40,7 +40,7 @@ pub(super) fn pack(head: HistoryHead) -> HistoryMark {
     }
 }
 
-/// The reverse of [`pack`]; `None` for 0.
+/// The inverse of [`pack`]; `None` for 0.
 pub(super) fn unpack(HistoryMark(mark): HistoryMark) -> Option<HistoryHead> {
     if mark <= EMPTY {
         return (mark == EMPTY).then(HistoryHead::default);
@@ -58,12 +58,12 @@ pub(super) fn unpack(HistoryMark(mark): HistoryMark) -> Option<HistoryHead> {
 pub(super) struct HeadChange {
     /// The changed head.
     pub(super) now: HistoryHead,
-    /// Whether the history belonged to a name without a formal version before the range.
+    /// Whether the history belonged to a key without a stable version before the range.
     was_orphan: bool,
 }
 
 impl HeadChange {
-    /// Begins with an unchanged head.
+    /// Starts tracking an unchanged head.
     pub(super) fn new(head: HistoryHead, has_formal: bool) -> HeadChange {
         HeadChange {
             now: head,
@@ -72,20 +72,20 @@ impl HeadChange {
     }
 }
 
-/// Names that have a history but no formal version: deleted configs, and configs that only have variants. The history
-/// of a deleted config is kept for a month, so there may be many names; each takes about 15 bytes.
+/// Config keys that have a history but no stable version: deleted configs, and configs that have only gray versions.
+/// The history of a deleted config is kept for a month, so there may be many keys; each takes about 15 bytes.
 #[derive(Debug, Default)]
 pub(super) struct Orphans {
     hasher: RandomState,
-    /// Hashes of the names.
+    /// Hashes of the keys.
     hashes: HashSet<u64>,
-    /// Hashes shared by two names. They are never removed: an unnecessary lookup is harmless, but a missing one would
+    /// Hashes shared by two keys. They are never removed: an unnecessary lookup is harmless, but a missing one would
     /// lose a history.
     shared: HashSet<u64>,
 }
 
 impl Orphans {
-    /// False if the name is certainly not one of them; true may be a collision of hashes.
+    /// Returns false if the key is definitely not in the set. A hash collision can cause a false positive.
     pub(super) fn may_hold(&self, key: &ConfigKey) -> bool {
         !self.hashes.is_empty() && self.hashes.contains(&self.hasher.hash_one(key))
     }
@@ -116,9 +116,10 @@ impl Orphans {
     }
 }
 
-/// Gives each config its head, and returns the names without a config. `configs` must be in the order of their keys.
+/// Attaches the history head to each config, and returns the keys that have no config. `configs` must be sorted by key.
 ///
-/// This runs after the scan of the configs and not beside it, because each scan holds a block of every stored run.
+/// This runs after the config scan instead of concurrently, because each scan keeps one block of every stored run in
+/// memory.
 pub(super) fn load(tables: &Tables, configs: &mut [Arc<Entry>], is_lone: bool) -> Result<Orphans, OpenError> {
     let stored = tables.scan(rows::HISTORY_HEADS, &[]).map(|row| {
         let (name, row) = row?;
@@ -147,8 +148,8 @@ fn is_damage(tables: &Tables, error: &StorageError) -> bool {
     !error.is_of_system() && !tables.verifier().confirm().state.is_empty()
 }
 
-/// Derives the heads from the history rows whose keys have this prefix. Only the only voter does so, in place of damaged
-/// heads. A member of a larger cluster is repaired by the others.
+/// Rebuilds the heads from the history rows with this key prefix. Only a sole voter does this, to replace damaged
+/// heads. A member of a larger cluster is repaired from its peers.
 fn derive<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryHead>, E>
 where
     E: From<StorageError> + From<RowError>,
@@ -167,7 +168,7 @@ where
     Ok(heads)
 }
 
-/// Walks through configs and heads, which are in the same order.
+/// Merges configs with their heads in one pass; both are in the same order.
 fn attach(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
@@ -221,7 +222,7 @@ mod tests {
         );
     }
 
-    /// When two names share a hash, removing one must not remove the other.
+    /// When two keys share a hash, removing one must not remove the other.
     #[test]
     fn a_hash_that_two_names_had_stays() {
         let key = ConfigKey::new(&crate::model::NamespaceId::default(), "g", "d");

@@ -1,4 +1,4 @@
-//! The replicated state machine: what a committed log entry does, and what readers see of it.
+//! The replicated state machine: applies committed log entries and exposes the result to readers.
 //!
 //! ```text
 //!  committed entries ──▶ State::apply ──▶ one batch into the tables: rows, and the position of the last applied entry
@@ -10,22 +10,22 @@
 //! ```
 //!
 //! **Deterministic.** The result of applying an entry depends only on the state, the entry and its index. Otherwise
-//! replicas would differ. The tables get the same bytes, and each operation the same outcome, no matter into which
-//! batches the log is split (tests: `tests/determinism.rs` in this module).
+//! replicas would diverge. The tables get the same bytes, and each operation the same outcome, regardless of how the
+//! log is split into batches (see `tests/determinism.rs` in this module).
 //!
-//! **All or nothing.** An invalid command gets [`Outcome::Refused`], the same on every node. An entry that this version
-//! cannot understand, or a disk failure, is an [`ApplyFault`]. The batch in which it occurs is neither stored nor
-//! visible to readers; earlier batches stay visible. The state accepts no further entry, and the node must stop. After
-//! a restart (with a newer version, if needed) it continues from the tables and the log.
+//! **Atomic.** An invalid command gets [`Outcome::Refused`] on every node. An entry that this version cannot decode, or
+//! a disk failure, is an [`ApplyFault`]. The affected batch is neither stored nor visible to readers; earlier batches
+//! stay visible. The state accepts no more entries, and the node must stop. After a restart (with a newer version, if
+//! needed), it resumes from the tables and the log.
 //!
-//! **Exactly once.** An operation that is proposed several times under one id is applied once (`dedup.rs`). Its id is
-//! kept until the proposer has the outcome and will not send the operation again. The ids are stored in the same
-//! tables, so this also holds after restarts and snapshots.
+//! **Exactly once.** An operation that is proposed several times under one ID is applied once (`dedup.rs`). Its ID is
+//! kept until the proposer has the outcome and will not retry. The IDs are stored in the same tables, so the guarantee
+//! survives restarts and snapshots.
 //!
-//! **Stored later.** The tables collect rows in memory and write many at once. A crash loses the rows that are not
-//! written yet, and the node restores them by applying their log entries again. Therefore log entries may only be
-//! deleted up to [`storage::Tables::durable`]. That point advances with each write of the tables. If there are few
-//! writes, [`State::sync`] advances it.
+//! **Deferred persistence.** The tables buffer rows in memory and flush them in bulk. A crash loses the unflushed rows,
+//! and the node recovers them by replaying their log entries. Therefore the log may be compacted only up to
+//! [`storage::Tables::durable`]. That point advances with each flush. Under a light write load, [`State::sync`]
+//! advances it.
 //!
 //! **Cost**: see `docs/benchmarks.md`. The fields of 100,000 configs of 1 KiB take about 145 MiB of memory.
 //!
@@ -88,39 +88,40 @@ pub const KEY_BYTES_MAX: usize = 4_096;
 /// Maximum number of history rows that one command removes (about 10 ms), so that the entries after it are not delayed.
 pub const TRIM_ROWS_MAX: u32 = 1_000;
 
-/// Maximum number of surplus rows that one publish removes after the history limit of a config was lowered.
+/// Maximum number of excess rows that one publish removes after the history limit of a config was lowered.
 const HISTORY_SURPLUS_MAX: u64 = 64;
 
-/// Maximum size in bytes of the metadata set for an instance, over all patches. A patch that would exceed it is
-/// refused. One request adds a KiB at most.
+/// Maximum size in bytes of the metadata override of an instance, across all patches. A patch that would exceed it is
+/// rejected. One request adds at most 1 KiB.
 pub const OVERRIDE_TEXT_MAX: usize = 64 << 10;
 
-/// The state machine. It has one owner, who applies entries; readers share the [`Reader`].
+/// The state machine. A single owner applies entries; readers share the [`Reader`].
 pub struct State {
     tables: Tables,
     reader: Arc<Reader>,
     sessions: Sessions,
     /// The membership at the applied point, and the index of its entry. `None` before the first one.
     membership: Option<(Index, Configuration)>,
-    /// Current feature level of the cluster. Commands that need a higher one are refused.
+    /// Current feature level of the cluster. Commands that require a higher one are rejected.
     level: u32,
     /// Highest feature level supported by this server. It stops when the cluster moves to a higher one.
     supported: u32,
     /// The last applied entry. The next one must continue the chain of checksums from here.
     applied: LogBase,
-    /// Names with a history but no formal version. For all others a write needs no lookup of the history head.
+    /// Config keys with a history but no stable version. For all other keys, a write needs no lookup of the history
+    /// head.
     orphans: Orphans,
     /// Digest of the state at the applied point, compared between nodes.
     digest: Digest,
     audit: Audit,
-    /// Configs that only change through approved proposals.
+    /// The approval rules: which configs can change only through approved proposals.
     rules: Rules,
     /// All proposals, by number.
     proposals: Ledger,
     /// Number of locks that are held or waited for.
     locks: usize,
     trim_from: apply::TrimCursor,
-    /// Set by the first fault; nothing is applied after that.
+    /// Set by the first fatal error; nothing is applied after that.
     failed: bool,
 }
 
@@ -208,7 +209,7 @@ impl State {
             .unwrap_or_default()
     }
 
-    /// The reader shared by all who read the state.
+    /// Returns the shared reader of the state.
     pub fn reader(&self) -> &Arc<Reader> {
         &self.reader
     }
@@ -218,20 +219,20 @@ impl State {
         &self.tables
     }
 
-    /// Makes everything applied so far durable and returns that point. The log may be cut up to it.
+    /// Makes everything applied so far durable and returns that point. The log may be compacted up to it.
     ///
     /// # Errors
-    /// A failed write or sync. Both are final: the state must not be used afterwards.
+    /// A write or sync failed. Both are fatal: the state must not be used afterwards.
     pub fn sync(&self) -> Result<LogBase, StorageError> {
         self.tables.sync()
     }
 
-    /// Replaces the whole state by a snapshot. Meanwhile, reads from the tables fail with [`ReadError::Reloading`], and
-    /// reads from memory return the previous state.
+    /// Replaces the entire state with a snapshot. Meanwhile, reads from the tables fail with [`ReadError::Reloading`],
+    /// and reads from memory return the previous state.
     ///
     /// # Errors
-    /// Without room nothing is changed. After any other error the state accepts nothing further, and a restart finishes or
-    /// repeats the installation.
+    /// If there is not enough free space, nothing is changed. After any other error, the state accepts no more entries,
+    /// and a restart finishes or repeats the installation.
     pub fn install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyFault> {
         let installed = self.try_install(snapshots, meta);
         match &installed {
@@ -259,7 +260,7 @@ impl State {
         }])
     }
 
-    /// Loads everything again after the rows of the tables were replaced.
+    /// Reloads the state after the rows of the tables were replaced.
     ///
     /// # Errors
     /// See [`OpenError`]; readers keep the previous state.

@@ -14,21 +14,21 @@ pub enum Outcome {
     /// It is not known whether the operation was applied: it is below the watermark of its session, or the session is
     /// closed or was never opened. *This* copy was not applied.
     Unknown,
-    /// The session is open, either newly or already before.
+    /// The session was opened, or was already open.
     SessionOpened,
-    /// A new config or variant was created.
+    /// A new config or gray version was created.
     ConfigInserted(ConfigId),
-    /// An existing config or variant was replaced.
+    /// An existing config or gray version was replaced.
     ConfigUpdated(ConfigId),
     /// Number of configs removed. 0 when there were none, which Nacos does not treat as an error.
     ConfigsRemoved(u32),
     /// Compare-and-set failed: the stored MD5 differs from the expected one. Nothing was changed.
     CasMismatch,
-    /// The variant cannot be published. Nothing was changed.
+    /// The gray version cannot be published. Nothing was changed.
     GrayRefused(GrayError),
     /// The namespace was created, renamed or deleted.
     NamespaceDone,
-    /// The command was refused; the namespace was not changed.
+    /// The command was rejected; the namespace was not changed.
     NamespaceRefused(namespace::NamespaceRefusal),
     /// Old history rows were removed.
     HistoryTrimmed {
@@ -41,39 +41,39 @@ pub enum Outcome {
     FeatureLevel(u32),
     /// The command is invalid. Nothing was changed.
     Refused(InvalidCommand),
-    /// A naming command was carried out.
+    /// A naming command was executed.
     NamingDone,
-    /// A naming command was refused. Nothing was changed.
+    /// A naming command was rejected. Nothing was changed.
     NamingRefused(naming::ServiceRefusal),
     /// Number of the named services or instances that existed and were changed or removed.
     NamingChanged(u32),
     /// Users, roles or permissions were changed.
     AccessDone,
-    /// The change of users, roles or permissions was refused.
+    /// The change to users, roles or permissions was rejected.
     AccessRefused(access::DirectoryRefusal),
     /// Result of an operation on a lock.
     Lock(lock::LockAnswer),
-    /// What the follower remembers was changed.
+    /// The sync task or its records were changed.
     FollowDone,
-    /// That change was refused.
+    /// The change to the sync task or its records was rejected.
     FollowRefused(follow::FollowRefusal),
     /// A prompt or a skill was changed.
     ResourceDone,
-    /// It was not, because somebody has changed it meanwhile.
+    /// The change to a prompt or a skill was rejected because of a concurrent modification.
     ResourceRefused,
-    /// A rule asks others to approve this change first. Nothing was changed.
+    /// An approval rule requires other users to approve this change first. Nothing was changed.
     ApprovalMissing,
-    /// A proposal was changed or published; its number.
+    /// The proposal with this number was changed or published.
     ProposalDone(u64),
-    /// The change of a proposal was refused.
+    /// The change to a proposal was rejected.
     ProposalRefused(ProposalRefusal),
-    /// A batch was carried out: number of versions published or removed.
+    /// A batch was applied. Contains the number of versions published or removed.
     ConfigsChanged(u32),
-    /// A release was carried out whose author wants to know its id.
+    /// A release was applied. Contains the release ID, which its author requested.
     Released(u64),
     /// Users, roles or permissions have changed since the proposer checked them. Nothing was changed.
     AccessOutdated,
-    /// A step of a batch was refused. Nothing was changed.
+    /// A step of a batch was rejected. Nothing was changed.
     BatchRefused {
         /// Position of the step in the batch.
         position: u32,
@@ -91,13 +91,13 @@ pub enum InvalidCommand {
     /// The command needs a higher feature level than the cluster has reached.
     #[error("the cluster has not reached the feature level that this command requires")]
     FeatureLevel,
-    /// The command has no operation id.
+    /// The command has no operation ID.
     #[error("the command has no operation ID")]
     Anonymous,
 }
 
 impl Outcome {
-    /// Whether configs, a prompt or a skill were changed as the command asked.
+    /// Whether the requested change to configs, a prompt or a skill was applied.
     pub fn is_released(self) -> bool {
         matches!(
             self,

@@ -54,7 +54,7 @@ pub struct Reader {
     level: AtomicU32,
     /// Set while a snapshot replaces the tables, when they contain a mixture of both states.
     reloading: AtomicBool,
-    /// Which configs only change through approved proposals.
+    /// The approval rules: which configs can change only through approved proposals.
     rules: ArcSwap<Rules>,
     /// Authors and times of all proposals.
     ledger: ArcSwap<Ledger>,
@@ -70,13 +70,13 @@ impl fmt::Debug for Reader {
     }
 }
 
-/// The part of the state kept in memory. A snapshot replaces it as a whole.
+/// The in-memory part of the state. A snapshot replaces it atomically.
 #[derive(Debug, Default)]
 pub(super) struct View {
     store: Store,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
-    /// The registry that this cluster follows.
+    /// The current sync task, if any.
     followed: ArcSwapOption<Task>,
     documents: ArcSwap<Documents>,
 }
@@ -84,7 +84,7 @@ pub(super) struct View {
 /// Reason why reading from the tables failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The tables failed.
+    /// The storage layer failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// A row cannot be decoded.
@@ -141,37 +141,38 @@ impl Reader {
         self.trail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The formal version of a config.
+    /// Returns the stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
         self.view.load().store.get(key)
     }
 
-    /// What a client sees under this name: the variant whose rule matches the client, otherwise the formal version.
+    /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
+    /// stable version.
     pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
         self.view.load().store.select(key, client)
     }
 
-    /// The variants of a config.
+    /// Returns the gray versions of a config.
     pub fn grays(&self, key: &ConfigKey) -> GrayVersions {
         self.view.load().store.grays(key)
     }
 
-    /// One variant of a config.
+    /// Returns one gray version of a config.
     pub fn gray(&self, key: &ConfigKey, name: &str) -> Option<Arc<Gray>> {
         self.grays(key).by_name(name).cloned()
     }
 
-    /// The config with this id.
+    /// Returns the config with this ID.
     pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
         self.view.load().store.by_id(id)
     }
 
-    /// A page of the visible configs that match the query, ordered by id.
+    /// Returns a page of the visible configs that match the query, ordered by ID.
     pub fn search(&self, query: &Query, visible: &Visible, page: PageRequest) -> Page<Arc<Entry>> {
         self.view.load().store.search(query, visible, page)
     }
 
-    /// As [`Store::try_for_each`].
+    /// See [`Store::try_for_each`].
     ///
     /// # Errors
     /// The first error of `found`.
@@ -184,17 +185,18 @@ impl Reader {
         self.view.load_full().store.try_for_each(query, visible, found)
     }
 
-    /// Calls `found` for each visible config that matches the query, ordered by id.
+    /// Calls `found` for each visible config that matches the query, ordered by ID.
     pub fn for_each(&self, query: &Query, visible: &Visible, found: impl FnMut(Arc<Entry>)) {
         self.view.load_full().store.for_each(query, visible, found);
     }
 
-    /// Calls `found` with the name of each config in a namespace. `found` must be quick, see [`Store::for_each_key`].
+    /// Calls `found` with the key of each config in a namespace. `found` must return quickly; see
+    /// [`Store::for_each_key`].
     pub fn for_each_key(&self, namespace: &NamespaceId, found: impl FnMut(&ConfigKey)) {
         self.view.load_full().store.for_each_key(namespace, found);
     }
 
-    /// Namespaces that have configs, also those that nobody has created.
+    /// Returns the namespaces that have configs, including those that were never created explicitly.
     pub fn config_namespaces(&self) -> Vec<NamespaceId> {
         self.view.load().store.namespaces()
     }
@@ -204,12 +206,12 @@ impl Reader {
         self.view.load().store.len()
     }
 
-    /// Approximate memory of all configs and variants, bytes.
+    /// Returns the approximate memory usage of all configs and gray versions, in bytes.
     pub fn config_bytes(&self) -> usize {
         self.view.load().store.bytes()
     }
 
-    /// Number of configs with variants.
+    /// Returns the number of configs with gray versions.
     pub fn gray_count(&self) -> usize {
         self.view.load().store.gray_count()
     }
@@ -223,7 +225,7 @@ impl Reader {
             .collect()
     }
 
-    /// A namespace by its id, including the default one.
+    /// Returns a namespace by ID, including the default one.
     pub fn namespace(&self, id: &NamespaceId) -> Option<Summary> {
         let view = self.view.load();
         view.namespaces.load().summary(id, view.store.count(id))
@@ -241,7 +243,7 @@ impl Reader {
         )
     }
 
-    /// A page of a config's history, newest first, including changes of its variants.
+    /// Returns a page of a config's history, newest first, including changes to its gray versions.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -257,7 +259,7 @@ impl Reader {
         self.whole(Page::new(page, total, items))
     }
 
-    /// The newest history row of each deleted config whose name satisfies `wanted`.
+    /// Returns the newest history row of each deleted config whose key satisfies `wanted`.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -279,7 +281,7 @@ impl Reader {
         self.whole(found)
     }
 
-    /// A row of a config's history by its id. `None` if the config has no such row.
+    /// Returns a row of a config's history by ID; `None` if the config has no such row.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -289,7 +291,7 @@ impl Reader {
         let HistoryHead {
             mut oldest, mut next, ..
         } = head;
-        // Ids ascend within a history, so a binary search finds the row.
+        // IDs ascend within a history, so a binary search finds the row.
         while oldest < next {
             let middle = oldest + (next - oldest) / 2;
             match stored_rows(&tables, key, middle..next).next().transpose()? {
@@ -303,7 +305,7 @@ impl Reader {
         self.whole(None)
     }
 
-    /// The newest history row for the config or variant with this id.
+    /// Returns the newest history row for the config or gray version with this ID.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -319,7 +321,7 @@ impl Reader {
         self.whole(None)
     }
 
-    /// Returns whether a config or one of its variants had this text before.
+    /// Returns whether a config or one of its gray versions previously had content with this MD5.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -334,7 +336,7 @@ impl Reader {
         self.whole(false)
     }
 
-    /// The text with this MD5 that a config or one of its variants had before.
+    /// Returns the previous content with this MD5 of a config or one of its gray versions.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -360,7 +362,7 @@ impl Reader {
         self.view.load().access.load().revision()
     }
 
-    /// The verification of the tables of this node.
+    /// Returns the integrity verifier for the tables of this node.
     pub fn verifier(&self) -> &Verifier {
         self.tables.verifier()
     }
@@ -370,7 +372,7 @@ impl Reader {
         self.tables.size_bytes()
     }
 
-    /// The registry that this cluster follows, from memory.
+    /// Returns the current sync task, from memory.
     pub fn follows(&self) -> Option<Arc<Task>> {
         self.view.load().followed.load_full()
     }
@@ -444,7 +446,7 @@ impl Reader {
         self.whole(view)
     }
 
-    /// Returns `read`, unless the installation of a snapshot has begun meanwhile: it may then be a mixture of both
+    /// Returns `read`, unless a snapshot installation has started in the meantime, in which case it may mix both
     /// states.
     fn whole<T>(&self, read: T) -> Result<T, ReadError> {
         if self.reloading.load(Ordering::SeqCst) {
@@ -468,7 +470,7 @@ impl View {
             entries.push(Arc::new(entry));
         }
         let orphans = heads::load(tables, &mut entries, is_lone)?;
-        // Sorted as the index is, so that inserting moves nothing.
+        // Sort in index order, so that insertion moves no entries.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {
             store.publish(&entry.key.clone(), Some(entry));
@@ -527,7 +529,7 @@ fn head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> 
     Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
 }
 
-/// `None` if the row or its content is lost.
+/// Reads a history row; `None` if the row or its content is lost.
 fn row(
     tables: &TablesView,
     key: &ConfigKey,
@@ -554,7 +556,8 @@ fn stored_rows<'a>(
     sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// A history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if that is lost.
+/// Returns a history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if the
+/// content is lost.
 fn filled(
     tables: &TablesView,
     head: HistoryHead,
@@ -569,8 +572,8 @@ fn filled(
     Ok(found.map(|(_, content)| History { content, ..row }))
 }
 
-/// The content of the first of these rows that belongs to the formal version, or the content of the current config if
-/// there is none.
+/// Returns the content of the first of these rows that belongs to the stable version, or the content of the current
+/// config if there is none.
 fn following(
     tables: &TablesView,
     key: &ConfigKey,

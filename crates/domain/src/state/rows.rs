@@ -2,42 +2,42 @@
 //!
 //! | table | key | row |
 //! |---|---|---|
-//! | 1 membership | nothing | log index and encoding of the configuration in force |
-//! | 2 level | nothing | the feature level; absent: 1 |
-//! | 3 sessions | node id | newest session of a node |
-//! | 4 outcomes | node id, block number | outcomes of up to 64 operations of that session |
-//! | 5 namespaces | id | a namespace that somebody made |
-//! | 6 configs | config key | the formal version |
-//! | 7 grays | config key, 0, name | a variant |
-//! | 8 history heads | config key | which history rows there are |
+//! | 1 membership | empty | log index and encoding of the current configuration |
+//! | 2 level | empty | the feature level; 1 if absent |
+//! | 3 sessions | node ID | newest session of a node |
+//! | 4 outcomes | node ID, block number | outcomes of up to 64 operations of that session |
+//! | 5 namespaces | ID | a user-created namespace |
+//! | 6 configs | config key | the stable version |
+//! | 7 grays | config key, 0, name | a gray version |
+//! | 8 history heads | config key | the range of history rows |
 //! | 9 history | config key, 0, sequence number | a history row |
-//! | 10 history days | day of the epoch, config key | nothing: this config has rows of that day |
-//! | 11 naming services | service key | what is set for a service |
-//! | 12 naming clusters | service key, 0, cluster | what is set for a cluster |
+//! | 10 history days | days since the epoch, config key | empty: this config has rows on that day |
+//! | 11 naming services | service key | the settings of a service |
+//! | 12 naming clusters | service key, 0, cluster | the settings of a cluster |
 //! | 13 naming instances | service key, 0, endpoint | a persistent instance |
-//! | 14 naming overrides | service key, 0, endpoint | what is set over what a client says of an instance |
+//! | 14 naming overrides | service key, 0, endpoint | operator overrides for an instance |
 //! | 15 naming switches | name | value |
 //! | 16 users | name | a user |
-//! | 17 roles | role, 0, user | nothing: the user has the role |
-//! | 18 permissions | role, 0, resource, 0, actions | nothing: the role has the permission |
+//! | 17 roles | role, 0, user | empty: the user has the role |
+//! | 18 permissions | role, 0, resource, 0, actions | empty: the role has the permission |
 //! | 19 access settings | name | value |
-//! | 20 audit head | nothing | which rows the audit has |
+//! | 20 audit head | empty | the range of audit rows |
 //! | 21 audit | number | who changed what |
-//! | 22 locks | kind, 0, name | who holds a distributed lock, and who waits |
+//! | 22 locks | kind, 0, name | the holder and the waiters of a distributed lock |
 //! | 23 API tokens | name | a token for scripts and tools |
-//! | 32 followed registry | nothing | the registry that the cluster follows, and how far it is |
-//! | 33 notes of the follower | kind, config key or service key, 0, endpoint | what it remembers of it |
-//! | 34 copies | service key, 0, endpoint | a copy of an instance that is registered there |
+//! | 32 sync task | empty | the remote registry that is synced, and the progress |
+//! | 33 sync records | kind, config key or service key, 0, endpoint | the sync state of one entry |
+//! | 34 copies | service key, 0, endpoint | a copy of a remote instance |
 //! | 40 prompts and skills | kind, 0, namespace, 0, name | a prompt or a skill with its versions |
-//! | 41 their contents | as above, 0, version | the content of a version |
-//! | 48 proposals | number | a proposal without its texts |
-//! | 49 proposed texts | number | the changes in a proposal |
-//! | 50 approval rules | namespace | which configs only change through approved proposals |
-//! | 51 logins | user | log index of the newest password or company account |
+//! | 41 prompt and skill contents | as above, 0, version | the content of a version |
+//! | 48 proposals | number | a proposal without its contents |
+//! | 49 proposal contents | number | the changes in a proposal |
+//! | 50 approval rules | namespace | which configs can change only through approved proposals |
+//! | 51 credential indexes | user | log index at which the password or external account was last set |
 //!
-//! Numbers in keys are 8 bytes, big-endian, so that rows are sorted by number. A config key is `namespace 0 group 0
-//! data_id`, a service key `namespace 0 group@@service`, an endpoint `ip 0 port cluster` with the port in two bytes.
-//! Texts in keys never contain a zero byte. Rows are protobuf (`tables.proto`).
+//! Numbers in keys are 8 bytes, big-endian, so that rows sort numerically. A config key is
+//! `namespace 0 group 0 data_id`, a service key `namespace 0 group@@service`, and an endpoint `ip 0 port cluster` with
+//! the port in two bytes. Strings in keys never contain a zero byte. Rows are protobuf (`tables.proto`).
 
 pub(super) mod access;
 pub(super) mod audit;
@@ -82,8 +82,8 @@ pub const LAYOUT: StateLayout = StateLayout {
     }),
 };
 
-/// The tables that may lose damaged rows if an operator accepts it, with names for the report. The rest of the state is
-/// then still consistent, and no user, permission or approval rule is gone.
+/// The tables from which an operator may discard damaged rows, with names for the report. The rest of the state stays
+/// consistent, and no user, permission or approval rule is lost.
 const DISPENSABLE: &[(Table, &str)] = &[
     (CONFIGS, "configs"),
     (GRAYS, "gray versions"),
@@ -103,7 +103,7 @@ pub(super) const ONLY: &[u8] = &[];
 pub struct RowError {
     /// Name of the table.
     pub table: &'static str,
-    /// What is wrong with it.
+    /// Description of the problem.
     pub why: String,
 }
 
@@ -119,7 +119,7 @@ pub(super) struct HistoryHead {
     pub(super) day: u64,
 }
 
-/// Encodes a row straight into the batch. For the rows that every publish writes.
+/// Encodes a row directly into the batch. Used for the rows that every publish writes.
 pub(super) fn put(batch: &mut TablesBatch, table: Table, key: &[u8], row: &impl Message) {
     batch.put_with(table, key, |out| row.encode_raw(out));
 }
@@ -144,7 +144,7 @@ pub(super) fn level(level: u32, restored_ms: u64) -> Bytes {
     wire::LevelRow { level, restored_ms }.encode_to_vec().into()
 }
 
-/// When the cluster was restored from a backup, from the row of the level; 0 if it never was.
+/// Reads the time of the last restore from the feature level row; 0 if the cluster was never restored.
 pub(super) fn read_restored_ms(row: Option<Bytes>) -> Result<u64, RowError> {
     let row = wire::LevelRow::decode(row.unwrap_or_default());
     Ok(row.map_err(row_error("level"))?.restored_ms)
@@ -319,7 +319,7 @@ fn text_to_wire(text: &Option<Box<str>>) -> Option<String> {
     text.as_deref().map(str::to_owned)
 }
 
-/// The attributes that rows of variants and of the history have since feature level 3.
+/// Encodes the attributes that gray version rows and history rows have since feature level 3.
 fn more_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
     let Attributes {
         kind: _,
@@ -340,7 +340,7 @@ fn more_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
     }
 }
 
-/// Attributes of such a row.
+/// Decodes the attributes of a gray version row or a history row.
 fn attributes_from_wire(
     kind: i32,
     app_name: String,
@@ -386,7 +386,7 @@ pub(super) fn gray(gray: &Gray) -> Bytes {
         user: gray.user.to_string(),
         ip: gray.ip.to_string(),
         rule: Some(rule_to_wire(&gray.rule)),
-        // Below level 3 a variant has none of them.
+        // Below level 3, a gray version has none of these attributes.
         more: Some(more_to_wire(&gray.attributes)).filter(|more| *more != wire::MoreAttributes::default()),
     };
     row.encode_to_vec().into()
@@ -449,18 +449,18 @@ pub(super) fn history_key(key: &ConfigKey, sequence: u64) -> Vec<u8> {
     bytes
 }
 
-/// The beginning of the keys of a config's history rows.
+/// Returns the key prefix of a config's history rows.
 pub(super) fn history_prefix(key: &ConfigKey) -> Vec<u8> {
     [key.as_bytes(), &[0]].concat()
 }
 
-/// The number in the key of a history row.
+/// Extracts the sequence number from the key of a history row.
 pub(super) fn sequence_of_history(key: &[u8]) -> Result<u64, RowError> {
     let sequence = key.last_chunk().copied().map(u64::from_be_bytes);
     sequence.ok_or_else(|| row_error("history")("the key is malformed"))
 }
 
-/// The config in the key of a history row.
+/// Extracts the config key from the key of a history row.
 pub(super) fn config_of_history(key: &[u8]) -> Result<ConfigKey, RowError> {
     let end = key.len().checked_sub(9);
     let config = end.and_then(|end| ConfigKey::from_bytes(key.get(..end)?));
@@ -471,16 +471,16 @@ pub(super) fn config_of_history(key: &[u8]) -> Result<ConfigKey, RowError> {
 pub(super) struct StoredHistory {
     /// The row; without its content if `content_follows`.
     pub(super) row: History,
-    /// The content is stored in the next row of the formal version, or in the current config if there is no such row.
+    /// The content is stored in the next row of the stable version, or in the current config if there is no such row.
     pub(super) content_follows: bool,
 }
 
-/// The history row for the creation of a formal version does not store the content. That content remains the current
-/// one until the config is replaced or deleted, and the history row for that change contains it. Rows are removed from
-/// the oldest on, so the later row exists at least as long as this one. Most configs are written once, for which this
-/// halves the stored data.
+/// Encodes a history row. The row for the creation of a stable version omits the content. That content stays current
+/// until the config is replaced or deleted, and the history row for that change contains it. Rows are removed oldest
+/// first, so the later row exists at least as long as this one. This halves the stored data for configs that are
+/// written only once, which most are.
 ///
-/// Rows from another registry have their contents, because changes between them may be missing there.
+/// Imported rows always include their content, because the source registry may be missing changes between them.
 pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow {
     let content_follows = is_own && row.operation == Operation::Insert && row.variant == Variant::Formal;
     let operation = match row.operation {
@@ -524,7 +524,7 @@ pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
     Ok(read_history_position(row)?.day)
 }
 
-/// Id and day of a history row.
+/// Reads the ID and day of a history row.
 pub(super) fn read_history_position(row: Bytes) -> Result<super::RetainedRow, RowError> {
     let row = wire::HistoryRow::decode(row).map_err(row_error("history"))?;
     Ok(super::RetainedRow {
@@ -565,7 +565,7 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
     Ok(StoredHistory { row, content_follows })
 }
 
-/// A history row without the login of a followed registry in its reason.
+/// Strips the credentials of a synced registry from the reason in a history row.
 pub(super) fn history_without_login(stored: Bytes) -> Result<Bytes, RowError> {
     let mut row = wire::HistoryRow::decode(stored.clone()).map_err(row_error("history"))?;
     let Cow::Owned(message) = reason_without_login(&row.message) else {
@@ -589,7 +589,7 @@ pub(super) fn read_day_key(key: &[u8]) -> Result<(u64, ConfigKey), RowError> {
     Ok((number_at_end(day, 0, "history days")?, key))
 }
 
-/// Reads the number in the 8 bytes from `at` on, which must be the last ones.
+/// Reads the number in the 8 bytes at offset `at`, which must be the end of the key.
 fn number_at_end(key: &[u8], at: usize, table: &'static str) -> Result<u64, RowError> {
     let bytes = key.get(at..).and_then(|bytes| <[u8; 8]>::try_from(bytes).ok());
     bytes

@@ -1,4 +1,4 @@
-//! The state machine as a whole, on real tables.
+//! Tests of the complete state machine on real tables.
 
 mod audit;
 mod backup;
@@ -128,7 +128,7 @@ fn events_tell_what_a_client_can_notice_in_log_order() {
     assert_eq!(done.events, expected);
     assert_eq!(done.applied[4].outcome, Outcome::ConfigsRemoved(1));
     assert_eq!(done.applied[5].outcome, Outcome::ConfigsRemoved(0));
-    // Removing the formal version leaves the variant.
+    // Removing the stable version keeps the gray version.
     let client = Client {
         ip: "10.0.0.1",
         tag: None,
@@ -398,8 +398,8 @@ fn a_snapshot_carries_everything_to_another_node() {
         "readers go on with the new state"
     );
     assert_eq!(old_reader.config_count(), source.reader().config_count());
-    // The installed copy also contains the operation ids: an operation applied before the snapshot is not applied
-    // again.
+    // The installed snapshot also contains the operation IDs, so an operation applied before the snapshot is not
+    // applied again.
     let repeated = log.repeat_last_command();
     let next = log.command(put("after", "x", 9));
     for node in [&mut source, &mut target] {

@@ -1,5 +1,5 @@
-//! Digests of the state at earlier points of the log. Nodes that have applied different numbers of entries can thereby
-//! compare their states at an entry that both have applied.
+//! Digests of the state at earlier log positions. They let nodes with different applied indexes compare their states at
+//! an entry that both have applied.
 
 use std::collections::VecDeque;
 
@@ -7,17 +7,16 @@ use raft::{Checksum, Index, LogBase};
 
 use super::digest::Digest;
 
-/// Number of the newest entries for which every digest is kept. 128 KiB.
+/// Number of recent entries for which every digest is kept (128 KiB).
 const RECENT_MAX: usize = 4_096;
 
-/// For entries before those, one digest is kept for each interval of this many entries.
+/// For older entries, one digest is kept per interval of this many entries.
 pub const MARK_EVERY: u64 = 64;
 
-/// Maximum number of these older digests. Nodes may be up to 65,536 entries apart and still find a common point. 32
-/// KiB.
+/// Maximum number of older digests (32 KiB). Nodes may be up to 65,536 entries apart and still find a common point.
 const MARKS_MAX: usize = 1_024;
 
-/// Log position with the digest of the state there.
+/// A log position and the digest of the state at that position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point {
     /// Index of the entry.
@@ -38,18 +37,18 @@ impl Point {
     }
 }
 
-/// The digests that are kept.
+/// The retained state digests.
 #[derive(Debug, Default)]
 pub(super) struct Trail {
-    /// Those of the newest entries, without gaps.
+    /// Digests of the newest entries, without gaps.
     recent: VecDeque<Point>,
-    /// Those of entries whose index is a multiple of [`MARK_EVERY`].
+    /// Digests of the entries whose index is a multiple of [`MARK_EVERY`].
     marks: VecDeque<Point>,
 }
 
 impl Trail {
-    /// Discards all points and begins with this one, after a snapshot was installed: earlier points belong to another
-    /// state.
+    /// Discards all points and restarts from this one. Called after a snapshot is installed, because earlier points
+    /// belong to another state.
     pub(super) fn restart(&mut self, point: Point) {
         *self = Trail::default();
         if point.index > Index(0) {

@@ -1,10 +1,11 @@
-//! Checks that a text is what its format says: JSON, YAML, TOML, XML or properties.
+//! Syntax checks for config content: JSON, YAML, TOML, XML and properties.
 //!
-//! What counts is what applications read. A text that their parsers accept is never refused here (`tests/suites/syntax` compares
-//! both on random texts); where the parsers of applications disagree with a standard, they are right. In turn, some texts
-//! pass that an application refuses, for example numbers out of its range. docs/changes.md lists them.
+//! The reference is what applications can read. Content that their parsers accept is never rejected
+//! (`tests/suites/syntax` compares both on random input); where those parsers disagree with a standard, they take
+//! precedence. Conversely, some content passes that an application rejects, for example numbers out of its range.
+//! docs/changes.md lists these cases.
 //!
-//! A check takes less than 50 ms for each megabyte, whatever the text.
+//! A check takes less than 50 ms per megabyte, for any input.
 
 mod properties;
 mod rules;
@@ -20,23 +21,23 @@ pub use rules::{Mode, PATTERNS_MAX, Rule, Rules};
 
 use crate::model::ConfigType;
 
-/// A format with rules.
+/// A format whose syntax can be checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// JSON with comments, as Spring Cloud Alibaba reads it. A name may occur twice in an object, and the last one counts.
+    /// JSON with comments, as Spring Cloud Alibaba reads it. Duplicate keys are allowed, and the last one wins.
     Json,
-    /// YAML 1.1, with any number of documents. A key must occur once in a mapping.
+    /// YAML 1.1, with any number of documents. Keys must be unique within a mapping.
     Yaml,
     /// TOML
     Toml,
     /// XML 1.0 with document type definitions.
     Xml,
-    /// Properties of Java.
+    /// Java properties.
     Properties,
 }
 
 impl Format {
-    /// All of them.
+    /// All formats.
     pub const ALL: [Format; 5] = [
         Format::Json,
         Format::Yaml,
@@ -45,7 +46,8 @@ impl Format {
         Format::Properties,
     ];
 
-    /// The format of a config. Without a type, the extension of its name counts. `None`: any text is allowed.
+    /// The format of a config. Without a type, it is inferred from the extension of the Data ID. `None` if any content
+    /// is allowed.
     pub fn of(kind: ConfigType, data_id: &str) -> Option<Format> {
         let kind = match kind {
             ConfigType::Text | ConfigType::Unset => ConfigType::of_file(data_id),
@@ -61,7 +63,7 @@ impl Format {
         }
     }
 
-    /// The name for people.
+    /// The display name.
     pub fn as_str(self) -> &'static str {
         match self {
             Format::Json => "JSON",
@@ -73,16 +75,16 @@ impl Format {
     }
 }
 
-/// The first syntax error of a text.
+/// The first syntax error in a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// The format that the text should have.
+    /// The expected format.
     pub format: Format,
-    /// Line, from 1.
+    /// Line number, starting at 1.
     pub line: usize,
-    /// Character in the line, from 1.
+    /// Column in characters, starting at 1.
     pub column: usize,
-    /// What is wrong there.
+    /// Description of the error.
     pub why: String,
 }
 
@@ -99,7 +101,8 @@ impl fmt::Display for SyntaxError {
     }
 }
 
-/// A message that ends with a [`SyntaxError`], up to the column of the error. What follows may quote the text.
+/// Truncates a message that ends with a [`SyntaxError`] after the column number, because the rest may quote the
+/// content.
 pub fn without_quotes(message: &str) -> &str {
     let ends = message.match_indices("no valid ").filter_map(|(at, _)| {
         let (place, _) = message[at..].split_once(": ")?;
@@ -108,12 +111,12 @@ pub fn without_quotes(message: &str) -> &str {
     ends.min().map_or(message, |end| &message[..end])
 }
 
-/// Finds the first syntax error of a text.
+/// Checks the syntax of a document.
 ///
 /// # Errors
-/// There is one.
+/// The first syntax error.
 pub fn check(format: Format, text: &str) -> Result<(), SyntaxError> {
-    // Editors on Windows begin files with this mark, and parsers skip it.
+    // Windows editors start files with a byte order mark, and parsers skip it.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let found = match format {
         Format::Json => check_json(text),
@@ -130,7 +133,7 @@ pub fn check(format: Format, text: &str) -> Result<(), SyntaxError> {
     })
 }
 
-/// An error at a place: line and column from 1, the column in characters.
+/// An error with its position: line and column start at 1, and the column is in characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Fault {
     line: usize,
@@ -139,7 +142,7 @@ struct Fault {
 }
 
 impl Fault {
-    /// An error at a byte of the text.
+    /// Creates an error at a byte offset.
     fn at(text: &str, byte: usize, why: impl Into<String>) -> Fault {
         let before = text.as_bytes().get(..byte).unwrap_or(text.as_bytes());
         let line_begin = before
@@ -158,7 +161,7 @@ impl Fault {
 }
 
 fn check_json(text: &str) -> Result<(), Fault> {
-    // Skips values without recursion, so that depth costs no stack.
+    // Skips values without recursion, so that deep nesting cannot overflow the stack.
     let Err(error) = serde_json::from_slice::<IgnoredAny>(&without_comments(text)) else {
         return Ok(());
     };
@@ -170,7 +173,8 @@ fn check_json(text: &str) -> Result<(), Fault> {
     Err(Fault::at(text, byte, why))
 }
 
-/// JSON with spaces in place of `// …` and `/* … */`. All else keeps its line and byte. A comment without an end stays.
+/// Replaces `// …` and `/* … */` comments in JSON with spaces, preserving line numbers and byte offsets. An
+/// unterminated comment is left in place.
 fn without_comments(text: &str) -> Vec<u8> {
     let mut bytes = text.as_bytes().to_vec();
     let (mut at, mut is_quoted) = (0, false);

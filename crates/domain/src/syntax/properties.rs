@@ -1,4 +1,4 @@
-//! Properties, as `java.util.Properties` reads them. Only one thing is an error there: `\u` without four hexadecimal
+//! Properties files, as `java.util.Properties` reads them. The only possible error is `\u` without four hexadecimal
 //! digits, in a key or a value.
 
 use super::Fault;
@@ -13,13 +13,12 @@ const fn is_end(byte: u8) -> bool {
 pub(super) fn check(text: &str) -> Result<(), Fault> {
     let malformed = |at| Fault::at(text, at, "\\u must be followed by four hexadecimal digits");
     let mut bytes = text.bytes().enumerate().peekable();
-    // Whether the blanks at the beginning of a line are being skipped, and whether that line continues the one before.
+    // Whether leading whitespace is being skipped, and whether the line continues the previous one.
     let (mut skips_blanks, mut continues) = (true, false);
-    // Whether the line has anything so far, apart from a backslash at its end.
+    // Whether the line has any content so far, apart from a trailing backslash.
     let mut has_text = false;
     let mut is_escaped = false;
-    // Where an escape began whose digits are not complete, and how many are missing. They may stand in the next line:
-    // `\u00\` and `41`.
+    // Start of an incomplete escape, and the number of missing digits. They may be on the next line: `\u00\` and `41`.
     let mut escape: Option<(usize, u8)> = None;
     while let Some((at, byte)) = bytes.next() {
         if skips_blanks {

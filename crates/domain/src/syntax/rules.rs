@@ -1,4 +1,4 @@
-//! What happens to a config with a syntax error, for each namespace and for patterns of names.
+//! How configs with syntax errors are handled, per namespace and per Data ID pattern.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,16 +7,16 @@ use crate::config::Pattern;
 /// Maximum number of patterns of a namespace.
 pub const PATTERNS_MAX: usize = 100;
 
-/// What happens to a config with a syntax error.
+/// How a config with a syntax error is handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Mode {
-    /// It is published. Nothing is checked.
+    /// The syntax is not checked.
     #[default]
     Off,
-    /// It is published, and the publisher is told.
+    /// The config is published, and the publisher gets a warning.
     Warn,
-    /// It is refused.
+    /// The config is rejected.
     Refuse,
 }
 
@@ -36,7 +36,7 @@ impl Mode {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
-    /// Data ID, in which `*` stands for any characters.
+    /// Data ID pattern, with `*` as a wildcard.
     pub data_id: String,
     /// The mode.
     pub mode: Mode,
@@ -46,9 +46,9 @@ pub struct Rule {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rules {
-    /// For all configs that no pattern matches.
+    /// The default mode, for configs that match no pattern.
     pub mode: Mode,
-    /// Exceptions. The first one that matches counts.
+    /// Overrides of the default mode. The first match wins.
     pub patterns: Vec<Rule>,
 }
 

@@ -1,5 +1,5 @@
-//! What is refused and where, and what applications read although a standard forbids it. `tests/suites/syntax` compares the check
-//! with their parsers on random texts.
+//! Tests of errors and their positions, and of non-standard input that applications accept. `tests/suites/syntax`
+//! compares the check with their parsers on random input.
 
 use super::*;
 

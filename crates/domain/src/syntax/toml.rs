@@ -1,4 +1,5 @@
-//! TOML 1.1, as Jackson reads it: numbers of any size, and dotted keys that add to a table with a header of its own.
+//! TOML 1.1, as Jackson reads it: numbers may have any size, and dotted keys may extend a table that has its own
+//! header.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -10,11 +11,11 @@ use toml_parser::{ErrorSink, Expected, ParseError, Raw, Source, Span};
 
 use super::Fault;
 
-/// Larger texts are not checked: the parser takes up to 30 times their size in memory.
+/// Larger documents are not checked: the parser uses up to 30 times their size in memory.
 const BYTES_MAX: usize = 1 << 20;
-/// What is nested deeper in a value is not checked: the parser needs stack for each level.
+/// Values nested more deeply are not checked: the parser uses stack space for each level.
 const DEPTH_MAX: usize = 100;
-/// Keys with more parts are not compared with others, so that a megabyte of parts takes little time.
+/// Keys with more parts are not checked for duplicates, so that a megabyte of key parts is processed quickly.
 const PARTS_MAX: usize = 1_000;
 
 pub(super) fn check(text: &str) -> Result<(), Fault> {
@@ -58,28 +59,28 @@ fn reason(error: &ParseError) -> String {
     }
 }
 
-/// What a key stands for.
+/// The kind of item that a key refers to.
 #[derive(Clone, Copy, Debug)]
 enum Node {
     /// A value: nothing can be added to it, even if it is an array or a table.
     Value,
-    /// A table. Only one header (`[a]`) may name it, and none after a key was set in it.
+    /// A table. Only one header (`[a]`) may define it, and none after a key was set in it.
     Table { is_defined: bool },
     /// Tables with headers such as `[[a]]`. Keys are added to the last one.
     Array { last: usize },
 }
 
-/// The keys that the text has set so far. Values are checked, but not kept.
+/// The keys defined so far. Values are checked, but not stored.
 struct Tables<'s> {
     source: Source<'s>,
-    /// Whether there was an error. The parser goes on, but only the first one counts.
+    /// Whether an error has occurred. The parser continues, but only the first error is reported.
     has_failed: &'s Cell<bool>,
     nodes: Vec<Node>,
-    /// Nodes by the table that they are in and their key.
+    /// Nodes by parent table and key.
     keys: HashMap<(usize, Cow<'s, str>), usize>,
     /// The table of the last header.
     table: usize,
-    /// The arrays (`None`) and inline tables around this place, the innermost last.
+    /// The enclosing arrays (`None`) and inline tables, innermost last.
     around: Vec<Option<usize>>,
     /// The key that is being read, with its parts.
     path: Vec<(Cow<'s, str>, Span)>,
@@ -128,8 +129,8 @@ impl<'s> Tables<'s> {
         }
     }
 
-    /// Finds or makes the table that holds the last part of the key. Returns it with that part, and `None` if the key is too
-    /// long or missing.
+    /// Finds or creates the table that contains the last part of the key. Returns it with that part, or `None` if the
+    /// key is too long or missing.
     fn enter(&mut self, mut table: usize, is_header: bool) -> Done<Option<(usize, Cow<'s, str>, Span)>> {
         let mut path = std::mem::take(&mut self.path);
         if std::mem::take(&mut self.is_long) {
@@ -264,7 +265,7 @@ impl EventReceiver for Tables<'_> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-';
         let mut key = Cow::Borrowed("");
         if encoding.is_none() && !text.is_empty() && text.bytes().all(is_plain) {
-            // Most keys are as they are written. The decoder takes several times as long.
+            // Most keys need no decoding, which takes several times as long.
             key = Cow::Borrowed(text);
         } else {
             Raw::new_unchecked(text, encoding, span).decode_key(&mut key, errors);
@@ -294,18 +295,18 @@ impl EventReceiver for Tables<'_> {
     }
 
     fn newline(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        // After an error, a key can be without a value.
+        // After an error, a key may have no value.
         self.forget_key();
     }
 }
 
-/// The decoder lets other characters pass. The number may be of any size.
+/// The decoder accepts invalid digits, so they are checked here. The number may have any size.
 fn is_integer(text: &str, radix: u32) -> bool {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     !digits.is_empty() && digits.chars().all(|found| found.is_digit(radix))
 }
 
-/// Whether this looks like a date, a time or both. Jackson does not ask whether there is such a day.
+/// Whether this looks like a date, a time or both. Jackson does not check that the date exists.
 fn is_moment(text: &str) -> bool {
     let digit = |found: char| if found.is_ascii_digit() { '0' } else { found };
     let shape: String = text.to_ascii_uppercase().chars().map(digit).collect();

@@ -1,5 +1,5 @@
-//! XML 1.0. Document type definitions are allowed, because MyBatis, log4j and others have them; what they name is never
-//! fetched.
+//! XML 1.0. Document type definitions are allowed, because MyBatis, log4j and others use them; external references are
+//! never fetched.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -8,11 +8,11 @@ use roxmltree::{Document, Error, ParsingOptions};
 
 use super::Fault;
 
-/// The parser keeps up to 100 bytes for each element. A document with more elements is not checked to its end.
+/// The parser uses up to 100 bytes per element. A document with more elements is only partially checked.
 const NODES_MAX: u32 = 1_000_000;
 
-/// Stands for a colon while a text is checked. Parsers of Java know nothing of namespaces unless they are told to: a colon is a
-/// letter of a name, as this character is.
+/// Placeholder for a colon during the check. Java parsers are not namespace-aware by default: they treat a colon as an
+/// ordinary name character, as this character is.
 const COLON: char = '\u{2d0}';
 
 pub(super) fn check(text: &str) -> Result<(), Fault> {
@@ -37,8 +37,8 @@ pub(super) fn check(text: &str) -> Result<(), Fault> {
     }
 }
 
-/// The text with spaces for what this parser reads in fewer forms than others: the declaration `<?xml …?>`, and what a document
-/// type definition says beside its entities.
+/// Blanks out the parts for which this parser is stricter than others: the declaration `<?xml …?>`, and everything in a
+/// document type definition except its entities.
 fn simplified(text: &str) -> Cow<'_, str> {
     let ranges = unread(text);
     if ranges.is_empty() {
@@ -80,7 +80,7 @@ fn unread(text: &str) -> Vec<Range<usize>> {
         } else if rest.starts_with('%') {
             prolog.take(";")
         } else if rest.starts_with("<!ENTITY") {
-            // It is read.
+            // This part is kept for the parser.
             match prolog.take(">") {
                 Some(_) => continue,
                 None => None,
@@ -95,7 +95,7 @@ fn unread(text: &str) -> Vec<Range<usize>> {
     }
 }
 
-/// What comes before the first element.
+/// Cursor over the prolog, the text before the first element.
 struct Prolog<'a> {
     text: &'a str,
     at: usize,
@@ -106,7 +106,7 @@ impl<'a> Prolog<'a> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    /// Moves behind spaces and then a comment or an instruction. False: there is none.
+    /// Skips whitespace and then a comment or processing instruction. Returns false if there is none.
     fn skips_comment(&mut self) -> bool {
         let spaces = [' ', '\t', '\r', '\n'];
         self.at += self.rest().len() - self.rest().trim_start_matches(spaces).len();
@@ -121,7 +121,7 @@ impl<'a> Prolog<'a> {
         length.is_some()
     }
 
-    /// Moves behind the next `end` that is not quoted. Returns what was passed.
+    /// Advances past the next unquoted `end`. Returns the skipped range.
     fn take(&mut self, end: &str) -> Option<Range<usize>> {
         let (begin, rest) = (self.at, self.rest());
         let length = unquoted(rest).find(|at| rest.get(*at..).is_some_and(|rest| rest.starts_with(end)))?;
@@ -129,7 +129,7 @@ impl<'a> Prolog<'a> {
         Some(begin..self.at)
     }
 
-    /// Moves behind the next of these characters that is not quoted, and returns it.
+    /// Advances past the next unquoted occurrence of one of these characters, and returns it.
     fn take_until(&mut self, ends: &[char]) -> Option<char> {
         let rest = self.rest();
         let char_at = |at: usize| rest.get(at..).and_then(|rest| rest.chars().next());
@@ -160,7 +160,7 @@ fn unquoted(text: &str) -> impl Iterator<Item = usize> {
     })
 }
 
-/// True for errors of this parser that others do not have.
+/// True for errors of this parser that application parsers do not report.
 fn is_read_by_applications(error: &Error, text: &str) -> bool {
     match error {
         Error::UnexpectedXmlUri(_)
@@ -168,7 +168,7 @@ fn is_read_by_applications(error: &Error, text: &str) -> bool {
         | Error::NodesLimitReached
         | Error::AttributesLimitReached
         | Error::NamespacesLimitReached => true,
-        // It may be declared in another file.
+        // The entity may be declared in an external file.
         Error::UnknownEntityReference(..) => text.contains("<!DOCTYPE"),
         _ => false,
     }

@@ -1,10 +1,10 @@
-//! Finds the memory that this process may use, as the Linux kernel reports it.
+//! Detects how much memory this process may use, as reported by the Linux kernel.
 
 use std::path::Path;
 
 use crate::platform;
 
-/// The lowest limit of the control groups of this process, at most the memory of the machine. 0 if neither is known.
+/// The lowest cgroup memory limit of this process, capped at the physical memory. 0 if neither is known.
 pub fn memory_bytes() -> usize {
     let bytes = lowest_limit(|path| platform::kernel_report(path));
     bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX))
@@ -15,24 +15,26 @@ fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let mut limits = Vec::from_iter(machine);
     for (root, group, file) in groups.lines().filter_map(memory_group) {
-        // A limit also applies to all groups below. In a container, the own group may be mounted as the root.
+        // A limit also applies to all descendant cgroups. In a container, the process's cgroup may be mounted as the
+        // root.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
             let limit = read(&Path::new(root).join(group).join(file));
-            // A group without a limit has the word `max`, or a huge number.
+            // A cgroup without a limit reports `max` or a huge number.
             limits.extend(limit.and_then(|text| text.trim().parse::<u64>().ok()));
         }
     }
     limits.into_iter().min()
 }
 
-/// Reads lines as in proc(5), meminfo: `MemTotal:       16384 kB`.
+/// Parses lines in the meminfo format of proc(5): `MemTotal:       16384 kB`.
 fn total_bytes(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
     kib.checked_mul(1_024)
 }
 
-/// Reads a line as in cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the file with the limit.
+/// Parses a line in the format of cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the name of
+/// the limit file.
 fn memory_group(line: &str) -> Option<(&'static str, &str, &'static str)> {
     let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
     if controllers.is_empty() {

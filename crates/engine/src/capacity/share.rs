@@ -1,24 +1,24 @@
-//! How much of each limit a node uses, as it reports that to operators and other nodes.
+//! A node's usage of each limit, as reported to operators and other nodes.
 
 use serde::{Deserialize, Serialize};
 
-/// From this part of a limit on, operators are warned.
+/// Fraction of a limit at which operators are warned.
 const LOW_FROM: f64 = 0.8;
 
-/// The use of one limit.
+/// Usage of one limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Share {
-    /// Name of the limit: one of the constants below, or a name of a later version.
+    /// Name of the limit: one of the constants below, or a name added by a later version.
     pub of: String,
-    /// Amount in use: a number for connections, otherwise bytes.
+    /// Amount in use: a count for connections, otherwise bytes.
     pub used: u64,
-    /// Amount at which the limit is reached.
+    /// The limit, in the same unit as `used`.
     pub max: u64,
 }
 
 impl Share {
-    /// Resident memory of the process. Nothing is refused at this limit.
+    /// Resident memory of the process. This limit is not enforced.
     pub const MEMORY: &str = "memory";
     /// gRPC connections of clients.
     pub const CONNECTIONS: &str = "connections";
@@ -26,10 +26,10 @@ impl Share {
     pub const REGISTRY: &str = "registry";
     /// Listeners and subscriptions.
     pub const LISTENERS: &str = "listeners";
-    /// Rendered lists of instances. At this limit the oldest are dropped, which is normal.
+    /// Cached instance list responses. At this limit the oldest are evicted, which is normal.
     pub const ANSWERS: &str = "answers";
 
-    /// The use of a limit.
+    /// Creates the usage of the limit named `of`.
     pub fn new(of: &str, used: usize, max: usize) -> Share {
         Share {
             of: of.to_owned(),
@@ -38,12 +38,13 @@ impl Share {
         }
     }
 
-    /// The part in use, from 0 to 1.
+    /// The fraction in use, from 0 to 1.
     pub fn part(&self) -> f64 {
         (self.used as f64 / self.max.max(1) as f64).min(1.0)
     }
 
-    /// A sentence for operators if the limit is near. It has no amounts, so that it is logged only once.
+    /// Returns a notice for operators if usage is close to the limit. The notice contains no amounts, so that it is
+    /// logged only once.
     pub fn notice(&self) -> Option<String> {
         let sentence = format!(
             "over 80 % of the capacity for {} is in use: see docs/operations.md, \"Capacity\"",
@@ -53,13 +54,13 @@ impl Share {
     }
 }
 
-/// A sentence for operators if the others could not take the clients of a lost member. `members` has the id and the
-/// shares of each. `None` also if a member has not reported its shares.
+/// Returns a notice for operators if the remaining members could not absorb the clients of a failed member. `members`
+/// contains the ID and usage of each member. Also returns `None` if a member has not reported its usage.
 pub fn lost_node_notice(members: &[(u64, &[Share])]) -> Option<String> {
     if members.len() < 2 {
         return None;
     }
-    // Every node holds all instances already, so only these move with the clients.
+    // Every node already stores all instances, so only these resources move with the clients.
     [Share::CONNECTIONS, Share::LISTENERS].into_iter().find_map(|of| {
         let mut shares = Vec::new();
         for (id, all) in members {
@@ -67,7 +68,7 @@ pub fn lost_node_notice(members: &[(u64, &[Share])]) -> Option<String> {
         }
         let used: u128 = shares.iter().map(|(_, share)| u128::from(share.used)).sum();
         let max: u128 = shares.iter().map(|(_, share)| u128::from(share.max)).sum();
-        // The cluster loses most with its largest node, and among equal ones with the fullest.
+        // The worst case is the loss of the largest node, or of the most loaded one among nodes of equal size.
         let (id, lost) = shares.iter().max_by_key(|(_, share)| (share.max, share.used))?;
         let sentence = format!(
             "if node {id} fails, the other nodes do not have enough capacity for its {of}: add a node, or give the \

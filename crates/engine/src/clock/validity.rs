@@ -1,31 +1,31 @@
-//! When the end of something that is valid for a limited time is announced: a certificate, an API token.
+//! Decides when to warn that a certificate or an API token is about to expire.
 
-/// Time before the end at which it is announced, ms: 14 days.
+/// How long before expiry the warning starts, in milliseconds: 14 days.
 const NOTICE_MS: i64 = 14 * 24 * 3_600 * 1_000;
 
-/// Time for which something is valid, in ms since the epoch.
+/// A validity period, as Unix time in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Validity {
-    /// Beginning of the validity.
+    /// Start of the validity period.
     pub from_ms: i64,
-    /// End of the validity.
+    /// End of the validity period.
     pub until_ms: i64,
 }
 
 impl Validity {
-    /// Time from which the end is announced: 14 days before it, or after two thirds of a validity of less than 42 days.
-    /// Tools renew certificates earlier, so an announcement usually means that a renewal has failed.
+    /// Time at which the expiry warning starts: 14 days before expiry, or after two thirds of a validity period shorter
+    /// than 42 days. Tools renew certificates earlier, so a warning usually means that a renewal has failed.
     pub fn notice_ms(self) -> i64 {
         let life_ms = self.until_ms.saturating_sub(self.from_ms).max(0);
         self.until_ms.saturating_sub(NOTICE_MS.min(life_ms / 3))
     }
 
-    /// Returns whether the end is to be announced.
+    /// Returns whether the expiry warning is due.
     pub fn ends_soon(self, now_ms: i64) -> bool {
         now_ms >= self.notice_ms()
     }
 
-    /// Returns whether it has ended.
+    /// Returns whether the validity period has ended.
     pub fn has_ended(self, now_ms: i64) -> bool {
         now_ms >= self.until_ms
     }
@@ -37,7 +37,7 @@ mod tests {
 
     const DAY_MS: i64 = 24 * 3_600 * 1_000;
 
-    /// Days before the end on which it is announced.
+    /// Number of days before expiry at which the warning starts.
     fn notice_of(days: i64) -> i64 {
         let from_ms = 1_000 * DAY_MS;
         let validity = Validity {

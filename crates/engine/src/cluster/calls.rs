@@ -1,4 +1,4 @@
-//! Calls: requests with a single answer on the peer port, such as joining, status queries and membership changes.
+//! Calls: unary requests on the peer port, such as joins, status queries and membership changes.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -21,26 +21,26 @@ use super::wire::{
 use crate::capacity::Share;
 use proto::cluster as pb;
 
-/// A call. It may be sent to any node; a node that cannot carry it out answers with the leader's address.
+/// A unary peer request. It may be sent to any node; a node that cannot execute it responds with the leader's address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
-    /// Adds the given node to the cluster as a learner. Repeating the call succeeds and changes nothing.
+    /// Adds the given node to the cluster as a learner. The call is idempotent.
     Join(Member),
-    /// Asks for the raft status of the called node.
+    /// Requests the raft status of the called node.
     Status,
     /// Changes the membership.
     Change(Change),
     /// Transfers leadership to the given node, or to the most suitable one.
     Transfer(Option<NodeId>),
-    /// Asks for the node's identity and the members it knows.
+    /// Requests the node's identity and the members it knows.
     WhoAreYou,
-    /// A question for the service layer, which alone interprets the bytes.
+    /// A peer query for the service layer. The bytes are opaque to this module.
     Ask(Bytes),
 }
 
 impl Call {
-    /// Returns whether a caller of this kind may make the call. A joining node may only ask who is there and join. An
-    /// operator's command may do everything except join and ask questions of the service layer.
+    /// Returns whether a caller of this kind may make the call. A joining node may only request the node's identity and
+    /// join. An operator command may make any call except joins and service-layer queries.
     pub fn is_allowed_for(&self, kind: Kind) -> bool {
         match kind {
             Kind::Member => true,
@@ -50,27 +50,27 @@ impl Call {
     }
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum CallReply {
-    /// The change was made.
+    /// The change was applied.
     Done(MembershipChange),
-    /// Answer to [`Call::Status`].
+    /// Response to [`Call::Status`].
     Status(Box<StatusReport>),
-    /// Answer to [`Call::WhoAreYou`].
+    /// Response to [`Call::WhoAreYou`].
     Presence(Presence),
-    /// Answer to [`Call::Ask`].
+    /// Response to [`Call::Ask`].
     Answer(Bytes),
-    /// The call was refused and will not be carried out later.
+    /// The call was rejected and will not be executed later.
     Refused(CallRefused),
 }
 
-/// Result of a change.
+/// Result of a membership change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MembershipChange {
-    /// Log position of the change; `None` when nothing had to be changed.
+    /// Log position of the change; `None` if the change was a no-op.
     pub at: Option<EntryId>,
-    /// The cluster in which it was made.
+    /// The cluster in which the change was applied.
     pub cluster_id: Option<ClusterId>,
     /// The membership after the change.
     pub configuration: Configuration,
@@ -79,7 +79,7 @@ pub struct MembershipChange {
 /// Identity of a node and the members it knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Presence {
-    /// The answering node.
+    /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
     pub configuration: Configuration,
@@ -88,60 +88,60 @@ pub struct Presence {
 /// Status of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatusReport {
-    /// The answering node.
+    /// The responding node.
     pub identity: Identity,
-    /// Status of its raft core.
+    /// Status of the node's raft core.
     pub status: Status,
-    /// Free space on its data volume.
+    /// Free space on the node's data volume.
     pub space: Space,
-    /// Reason why its log has failed. Such a node accepts no writes and is about to stop.
+    /// The error with which the node's log failed. Such a node accepts no writes and is about to stop.
     pub failure: Option<String>,
-    /// Problems that the node has noticed, as sentences for the operator.
+    /// Problems that the node has detected, as messages for the operator.
     pub warnings: Vec<String>,
-    /// What an operator must do by a date, as sentences. Nothing fails yet.
+    /// Messages about actions that an operator must take by a deadline. Nothing has failed yet.
     pub notices: Vec<String>,
-    /// How much of each limit it uses. Versions before 0.4 report none.
+    /// The node's usage of each limit. Versions before 0.4 do not report it.
     pub shares: Vec<Share>,
-    /// Where it answers DNS, and for what, in words; `None` if it has no DNS port.
+    /// Description of where the node serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
     /// Set when another node reported that it was recovered as a new cluster, while this node still belongs to the
-    /// previous cluster. Contains the report as a sentence.
+    /// previous cluster. Contains a human-readable message.
     pub left_behind: Option<String>,
-    /// Members whose data differ from those of others, as far as the node knows.
+    /// Members whose data has diverged from that of other members, as far as the node knows.
     pub divergences: Vec<Divergence>,
-    /// Whether its state is up to date. Versions before 0.5 do not report it.
+    /// Whether the node's state is up to date. Versions before 0.5 do not report it.
     pub replica_state: Option<ReplicaState>,
-    /// The logs that it has moved to `aside/`. Only a suspect node reports them.
+    /// The logs that the node has quarantined in `aside/`. Only a suspect node reports them.
     pub quarantined_logs: Vec<QuarantinedLog>,
 }
 
-/// Reason why a call was refused.
+/// Reason why a call was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{sentence}")]
 pub struct CallRefused {
-    /// The reason in a form for programs.
+    /// The machine-readable reason.
     pub why: WhyRefused,
-    /// The reason in a form for people: what is wrong and what to do next.
+    /// The human-readable reason: what is wrong and what to do next.
     pub sentence: String,
 }
 
-/// See [`CallRefused`].
+/// The machine-readable reason in a [`CallRefused`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WhyRefused {
-    /// Another node is the leader; contains it if it is known.
+    /// This node is not the leader. Contains the leader, if known.
     NotLeader(Option<Member>),
-    /// Refused by the raft core.
+    /// Rejected by the raft core.
     Core(Refusal),
-    /// Temporarily not possible.
+    /// Temporarily unavailable.
     Unavailable,
     /// Not allowed for this kind of caller.
     NotAllowed,
-    /// The called node runs an older version that does not know this call.
+    /// The called node runs an older version that does not support this call.
     UnknownCall,
 }
 
 impl CallReply {
-    /// Makes a [`CallReply::Refused`].
+    /// Creates a [`CallReply::Refused`].
     pub fn refused(why: WhyRefused, sentence: impl Into<String>) -> CallReply {
         CallReply::Refused(CallRefused {
             why,
@@ -150,7 +150,7 @@ impl CallReply {
     }
 }
 
-/// Reason why bytes cannot be decoded as a call or its answer.
+/// Error when decoding a call or its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallDecodeError {
     /// The message was written by a newer version.
@@ -263,7 +263,7 @@ fn refused_to_proto(refused: &CallRefused) -> pb::CallRefused {
     result
 }
 
-/// A reason added by a newer version is decoded as [`WhyRefused::Unavailable`], with its sentence kept.
+/// A reason added by a newer version is decoded as [`WhyRefused::Unavailable`], and its message is preserved.
 fn refused_from_proto(refused: pb::CallRefused) -> Result<CallRefused, CallDecodeError> {
     let why = match refused.kind {
         1 => WhyRefused::NotLeader(match refused.leader {

@@ -1,4 +1,4 @@
-//! Client for calls to the peer port by callers that are not members: nodes that want to join, and `rnacos cluster …`.
+//! Peer port client for callers that are not members: joining nodes and `rnacos cluster …`.
 
 use std::time::Duration;
 
@@ -22,26 +22,25 @@ pub struct PeerClient {
     door: PeerIdentity,
 }
 
-/// Reason why a call got no answer. Except for [`CallError::Unanswered`], the call was not carried out.
+/// Reason why a call got no response. Except for [`CallError::Unanswered`], the call was not executed.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// The connection broke or the time limit passed. The call may nevertheless have been carried out. All calls can
-    /// safely be repeated.
+    /// The connection failed or the call timed out. The call may still have been executed. All calls are safe to retry.
     #[error("node {node} did not respond: the request may have been executed, and is safe to retry")]
     Unanswered {
         /// The called node.
         node: u64,
     },
-    /// No connection could be made.
+    /// The connection could not be established.
     #[error(transparent)]
     Dial(#[from] DialError),
-    /// The node does not support calls, or its answer cannot be decoded by this version.
+    /// The node does not support calls, or this version cannot decode its response.
     #[error("failed to decode the response of the node (check that the node versions are compatible): {0}")]
     Answer(#[from] CallDecodeError),
 }
 
 impl PeerClient {
-    /// Connects to the peer port at `address` and authenticates. `target` is the node that is expected there.
+    /// Connects to the peer port at `address` and authenticates. `target` is the node expected at that address.
     ///
     /// # Errors
     /// See [`DialError`]; each message says what to change.
@@ -69,13 +68,13 @@ impl PeerClient {
         &self.door
     }
 
-    /// Makes a call and waits for its answer.
+    /// Sends a call and waits for the response.
     ///
     /// # Errors
     /// See [`CallError`].
     ///
     /// # Cancel safety
-    /// If the future is dropped, the call may nevertheless be carried out.
+    /// If the future is dropped, the call may still be executed.
     pub async fn call(&mut self, call: &Call, within: Duration) -> Result<CallReply, CallError> {
         let exchange = exchange(self.send.clone(), Bytes::from(call.encode()));
         tokio::pin!(exchange);
@@ -87,7 +86,7 @@ impl PeerClient {
             };
             match finished {
                 Some(result) => result,
-                // A node that is stopping may close the connection after it has sent the answer.
+                // A node that is shutting down may close the connection after sending the response.
                 None => exchange.await,
             }
         };

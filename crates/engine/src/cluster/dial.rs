@@ -1,5 +1,5 @@
-//! Connecting to the peer port of another node: resolve the name, connect, authenticate, and check that the expected
-//! node answers.
+//! Connects to the peer port of another node: resolves the name, connects, authenticates, and checks that the expected
+//! node responds.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -34,13 +34,13 @@ pub struct Credentials {
     pub kind: Kind,
     /// Identity of the caller.
     pub identity: Identity,
-    /// Processes that this node has seen act for other nodes, see [`Starts`].
+    /// Processes that this node has seen running as other nodes, see [`Starts`].
     pub(super) starts: Starts,
     is_local: IsLocal,
 }
 
 impl Credentials {
-    /// Credentials of this node or of an operator's command.
+    /// Creates credentials for this node or for an operator command.
     pub fn new(token: ClusterToken, kind: Kind, identity: Identity) -> Credentials {
         Credentials {
             token,
@@ -51,14 +51,14 @@ impl Credentials {
         }
     }
 
-    /// Adds the known starts, so that a called node can be told the newest start seen of itself.
+    /// Adds the known boots, so that the handshake can report to a called node its newest boot seen so far.
     #[must_use]
     pub fn with_starts(mut self, starts: Starts) -> Credentials {
         self.starts = starts;
         self
     }
 
-    /// Replaces the test for local addresses. For tests, which only have local ones.
+    /// Overrides the check for local addresses. For tests, in which all addresses are local.
     #[must_use]
     pub fn with_is_local(mut self, is_local: IsLocal) -> Credentials {
         self.is_local = is_local;
@@ -66,7 +66,7 @@ impl Credentials {
     }
 }
 
-/// Reason why a peer port could not be used.
+/// Error when connecting to a peer port.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
     /// The name could not be resolved.
@@ -74,21 +74,20 @@ pub enum DialError {
     Resolve {
         /// The configured address.
         address: String,
-        /// Error of the resolver.
+        /// The resolver error.
         #[source]
         source: io::Error,
     },
-    /// Nothing listens at the address, or it cannot be reached.
+    /// Nothing is listening at the address, or it is unreachable.
     #[error("failed to connect to {address}")]
     Connect {
         /// The configured address.
         address: String,
-        /// Error of the operating system.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
-    /// Without a token, nodes only talk to nodes on the same machine, since they cannot verify who answers on another
-    /// one.
+    /// Without a token, a node only connects to nodes on the same machine, since it cannot authenticate a remote one.
     #[error(
         "{address} is not a loopback address (127.0.0.1), so connecting to it requires a cluster token: set \
          RNACOS_CLUSTER_TOKEN to the same secret on every node"
@@ -104,11 +103,11 @@ pub enum DialError {
     Tls {
         /// The configured address.
         address: String,
-        /// What went wrong.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// The node at the address wants a certificate for clients from this node. Only older versions do.
+    /// The remote node requires a client certificate from this node. Only older versions do.
     #[error(
         "{address} rejected the certificate of this node (RNACOS_GRPC_TLS_CERT_FILE): upgrade that node, because its \
          version applies RNACOS_TLS_CLIENT_CA_FILE to peers too"
@@ -116,7 +115,7 @@ pub enum DialError {
     CertificateRefused {
         /// The configured address.
         address: String,
-        /// The alert that the node has sent.
+        /// The TLS alert that the node sent.
         #[source]
         source: io::Error,
     },
@@ -128,7 +127,7 @@ pub enum DialError {
     NoDoor {
         /// The configured address.
         address: String,
-        /// Error of the HTTP/2 library.
+        /// The HTTP/2 error.
         #[source]
         source: h2::Error,
     },
@@ -140,30 +139,30 @@ pub enum DialError {
         /// The reason.
         source: HandshakeError,
     },
-    /// The time limit passed.
+    /// The connection attempt timed out.
     #[error("{address} did not respond within {} ms", within.as_millis())]
     Timeout {
         /// The configured address.
         address: String,
-        /// The time limit.
+        /// The timeout.
         within: Duration,
     },
 }
 
 /// A connection on which both sides have authenticated.
 pub(super) struct Dialled {
-    /// Opens streams on it.
+    /// Handle for opening streams on the connection.
     pub(super) send: SendRequest<Bytes>,
     /// Drives the connection: nothing is sent or received unless this is polled.
     pub(super) connection: Connection<PeerStream, Bytes>,
     /// The called node.
     pub(super) door: PeerIdentity,
-    /// Set if the connection uses clear text although this node prefers TLS and the other one has a certificate: the
-    /// reason why TLS was not possible.
+    /// The reason why TLS could not be used. Set if the connection is plaintext although this node prefers TLS and the
+    /// peer has a certificate.
     pub(super) clear_text: Option<String>,
 }
 
-/// Connects to `address` (`host:port`) within the time limit. A host name is resolved anew each time.
+/// Connects to `address` (`host:port`) with a timeout. A host name is resolved again on each attempt.
 pub(super) async fn dial(
     address: &str,
     credentials: &Credentials,
@@ -193,7 +192,7 @@ async fn try_dial(address: &str, credentials: &Credentials, target: Target) -> R
     };
     let may_fall_back = match &error {
         DialError::Tls { source, .. } if !is_said_in_tls(source) => known.broke(address, false),
-        // In TLS 1.3 a certificate is refused after the handshake, and the alert that says so may be lost.
+        // In TLS 1.3 a certificate is rejected after the handshake, and the corresponding alert may be lost.
         DialError::NoDoor { .. } => known.broke(address, true),
         DialError::Tls { .. } | DialError::CertificateRefused { .. } | DialError::Handshake { .. } => {
             known.speaks_tls(address);
@@ -212,7 +211,7 @@ async fn try_dial(address: &str, credentials: &Credentials, target: Target) -> R
     Ok(dialled)
 }
 
-/// Tries the tokens one after the other, each on its own connection, until one is accepted.
+/// Tries each token in turn, on a separate connection, until one is accepted.
 async fn dial_with_tokens(
     address: &str,
     tls: Option<&Connector>,
@@ -224,7 +223,7 @@ async fn dial_with_tokens(
         let token = credentials.token.only(place);
         match dial_over(address, tls, credentials, token, target).await {
             Err(error) if is_token_refused(&error) => {
-                // The first refusal is that of the token that the operator expects to be used.
+                // Keep the first rejection: it is for the token that the operator expects to be used.
                 refused.get_or_insert(error);
             }
             Ok(dialled) => {
@@ -232,7 +231,7 @@ async fn dial_with_tokens(
                 return Ok(dialled);
             }
             Err(error) => {
-                // The node may be restarting with the new token, so that is tried first next time.
+                // The node may be restarting with the new token, so try that token first next time.
                 credentials.token.known().accepts(address, 0);
                 return Err(error);
             }
@@ -247,8 +246,8 @@ fn is_token_refused(error: &DialError) -> bool {
     matches!(error, DialError::Handshake { source, .. } if *source == refused)
 }
 
-/// Returns whether an error of a TLS handshake shows that the other side has a certificate. A node without one closes
-/// the connection, and other programs answer something else.
+/// Returns whether a TLS handshake error shows that the peer has a certificate. A node without one closes the
+/// connection, and other programs respond with something other than TLS.
 fn is_said_in_tls(error: &io::Error) -> bool {
     let error = error
         .get_ref()
@@ -322,7 +321,8 @@ async fn dial_over(
     })
 }
 
-/// Recognises the alert by which a node refuses a certificate. HTTP/2 has turned the error into a text.
+/// Detects the TLS alert with which a node rejects a certificate. The HTTP/2 library has converted the error to a
+/// string.
 fn refused_certificate(address: String, source: h2::Error) -> DialError {
     match source.get_io() {
         Some(error) if error.to_string().contains("fatal alert") => DialError::CertificateRefused {
@@ -333,7 +333,7 @@ fn refused_certificate(address: String, source: h2::Error) -> DialError {
     }
 }
 
-/// Connects to the first address of the name that accepts.
+/// Connects to the first resolved address that accepts the connection.
 async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, DialError> {
     let resolve = |source| DialError::Resolve {
         address: address.to_owned(),
@@ -368,8 +368,7 @@ async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, 
     }
 }
 
-/// Disables Nagle's algorithm, so that small messages are sent at once, and makes the system detect a peer that has
-/// vanished.
+/// Disables Nagle's algorithm, so that small messages are sent immediately, and enables dead peer detection in the OS.
 fn tune(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
@@ -444,8 +443,8 @@ async fn shake_hands(
     Ok((send, version, door))
 }
 
-/// Returns whether the path exists on the peer. A server without a peer port answers unknown paths as gRPC does: status
-/// 200 with an error in the headers.
+/// Returns whether the path exists on the peer. A server without a peer port responds to unknown paths as gRPC does:
+/// status 200 with an error in the headers.
 pub(super) fn is_answer(status: StatusCode, headers: &http::HeaderMap) -> bool {
     status == StatusCode::OK && !headers.contains_key("grpc-status")
 }

@@ -1,23 +1,23 @@
-//! Reports of members whose data differ from those of others after the same log entry.
+//! Reports of members whose data differs from that of other members at the same log index.
 
 use std::fmt;
 
 use proto::cluster as pb;
 use raft::{Index, NodeId};
 
-/// A member whose data differ from those of others.
+/// A member whose data has diverged from that of other members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Divergence {
-    /// The member.
+    /// The diverged member.
     pub node: NodeId,
-    /// The members from which its data differ, by id.
+    /// IDs of the members from which its data differs.
     pub from: Vec<NodeId>,
-    /// True when a majority of the voters agree with each other and differ from this member, so this member is the one
-    /// with wrong data.
+    /// True if a majority of the voters agree with each other and differ from this member, so this member's data is
+    /// wrong.
     pub from_majority: bool,
     /// First log entry after which a difference was found.
     pub since: Index,
-    /// Last log entry after which the data were equal; 0 if none is known.
+    /// Last log entry after which the data was equal; 0 if unknown.
     pub equal: Index,
 }
 

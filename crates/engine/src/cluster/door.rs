@@ -1,15 +1,15 @@
 //! The server side of the peer protocol. It decides what an incoming connection may do.
 //!
-//! A new connection is not authenticated. It can use a single path of this module, the handshake, and only once. All
-//! other paths get the same answer as unknown paths, so a port scanner cannot detect them. They become available after
-//! the handshake:
+//! A new connection is unauthenticated. It can use only one path of this module, the handshake, and only once. All
+//! other paths get the same response as unknown paths, so a port scanner cannot detect them. They become available
+//! after the handshake:
 //!
-//! | path | who | what |
+//! | path | caller | content |
 //! |---|---|---|
-//! | `/rnacos.cluster.Peer/Handshake` | stranger | [`super::handshake`] |
-//! | `/rnacos.cluster.Peer/Raft` | member | frames of messages, one way, until either side ends it |
-//! | `/rnacos.cluster.Peer/Call` | by kind | one `cluster.Call`, one `cluster.CallReply` |
-//! | `/rnacos.cluster.Peer/Distro`, `/Forward` | member | [`super::link`]: frames, both ways |
+//! | `/rnacos.cluster.Peer/Handshake` | unauthenticated | [`super::handshake`] |
+//! | `/rnacos.cluster.Peer/Raft` | member | message frames, unidirectional, until either side closes the stream |
+//! | `/rnacos.cluster.Peer/Call` | depends on the call | one `cluster.Call`, one `cluster.CallReply` |
+//! | `/rnacos.cluster.Peer/Distro`, `/Forward` | member | [`super::link`]: frames, bidirectional |
 
 use std::future::poll_fn;
 use std::net::{IpAddr, SocketAddr};
@@ -48,7 +48,7 @@ pub(super) const HANDSHAKE_PATH: &str = "/rnacos.cluster.Peer/Handshake";
 pub(super) const RAFT_PATH: &str = "/rnacos.cluster.Peer/Raft";
 pub(super) const CALL_PATH: &str = "/rnacos.cluster.Peer/Call";
 
-/// Tells whether an address belongs to this machine.
+/// Returns whether an address belongs to this machine.
 pub type IsLocal = fn(IpAddr) -> bool;
 
 /// The default [`IsLocal`]: loopback addresses.
@@ -61,15 +61,15 @@ pub struct Door {
     local: Local,
     token: ClusterToken,
     service: Arc<dyn PeerService>,
-    /// Notified of callers, so that it can answer nodes that are not (yet) in the membership known here. `None` while
+    /// Notified of callers, so that it can respond to nodes that are not (yet) in the local membership. `None` while
     /// this node is not part of a cluster.
     transport: Option<Transport>,
-    /// Handles the paths of links. While it is `None`, these paths do not exist.
+    /// Handles the link paths. While it is `None`, these paths do not exist.
     links: Option<Links>,
     is_local: IsLocal,
     starts: Starts,
     failures: Failures<IpAddr>,
-    /// Callers that authenticated but were refused, to limit log lines.
+    /// Callers that authenticated but were rejected, for rate-limiting log lines.
     strangers: Failures<(IpAddr, NodeId)>,
     counts: DoorCounts,
     stop: Shutdown,
@@ -80,9 +80,9 @@ pub struct Door {
 pub struct DoorCounts {
     /// Connections that were authenticated and accepted.
     pub admitted: AtomicU64,
-    /// Handshakes that were refused or not completed.
+    /// Handshakes that were rejected or not completed.
     pub refused: AtomicU64,
-    /// Raft messages passed on.
+    /// Raft messages delivered to the service.
     pub messages: AtomicU64,
     /// Bytes of received frames.
     pub bytes: AtomicU64,
@@ -93,7 +93,7 @@ pub struct DoorCounts {
 }
 
 impl Door {
-    /// Creates the server side for this node. `stop` closes all open streams.
+    /// Creates the peer server for this node. `stop` closes all open streams.
     pub fn new(
         local: Local,
         token: ClusterToken,
@@ -116,14 +116,14 @@ impl Door {
         }
     }
 
-    /// Replaces the test for local addresses. For tests, which only have local ones.
+    /// Overrides the check for local addresses. For tests, in which all addresses are local.
     #[must_use]
     pub fn with_is_local(mut self, is_local: IsLocal) -> Door {
         self.is_local = is_local;
         self
     }
 
-    /// Sets the processes already known to act for members.
+    /// Sets the already known boots of members.
     #[must_use]
     pub fn with_starts(mut self, starts: Starts) -> Door {
         self.starts = starts;
@@ -156,7 +156,7 @@ impl Door {
         })
     }
 
-    /// Logs at most one line a minute for each source. What the source sent is not logged.
+    /// Logs at most one line per minute for each source. The data that the source sent is not logged.
     fn log_failure(&self, remote: SocketAddr, why: &str) {
         self.counts.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(silent) = self.failures.note(remote.ip(), clock::now()) {
@@ -176,48 +176,48 @@ pub enum Standing {
     Failed,
 }
 
-/// One incoming connection, from its first byte to its last.
+/// State of one incoming connection, for its entire lifetime.
 pub struct Visit {
     door: Arc<Door>,
     remote: SocketAddr,
     standing: watch::Sender<Standing>,
     /// Identifies the TLS session, if the connection uses TLS.
     channel: OnceLock<Binding>,
-    /// Set when the handshake begins. A connection has only one.
+    /// Set when the handshake begins. Only one handshake is allowed per connection.
     used: AtomicBool,
     /// The member reported to the transport. The transport is notified again when the connection closes.
     arrived: OnceLock<Arc<PeerIdentity>>,
-    /// Sends pings, to find out whether the caller is still alive.
+    /// Sends pings to check whether the caller is still alive.
     pings: AsyncMutex<Option<PingPong>>,
 }
 
-/// A request and the means to answer it.
+/// A request and its response handle.
 pub type Exchange = (Request<RecvStream>, SendResponse<Bytes>);
 
 impl Visit {
-    /// Declares that the connection uses TLS. `channel` ties the authentication to this TLS session.
+    /// Marks the connection as using TLS. `channel` binds the authentication to this TLS session.
     pub fn is_within(&self, channel: Binding) {
         let _first = self.channel.set(channel);
     }
 
-    /// The authentication state and its changes.
+    /// Subscribes to the authentication state.
     pub fn standing(&self) -> watch::Receiver<Standing> {
         self.standing.subscribe()
     }
 
-    /// Provides the means to ping the caller. Called by the task that drives the connection.
+    /// Attaches the handle for pinging the caller. Called by the task that drives the connection.
     pub fn attach(&self, pings: PingPong) {
         if let Ok(mut place) = self.pings.try_lock() {
             *place = Some(pings);
         }
     }
 
-    /// Returns whether the process at the other end answers a ping. `None` when the connection is closed or too new to
-    /// tell.
+    /// Returns whether the remote process responds to a ping. `None` if the connection is closed or too new to be
+    /// pinged.
     pub(super) async fn answers(&self) -> Option<bool> {
         let mut pings = self.pings.lock().await;
         let pings = pings.as_mut()?;
-        // An error means that an earlier ping is still unanswered; its answer serves as well.
+        // An error means that an earlier ping is still outstanding; its response is just as good.
         let _ = pings.send_ping(Ping::opaque());
         match timeout(ANSWERS_WITHIN, poll_fn(|cx| pings.poll_pong(cx))).await {
             Ok(Ok(_)) => Some(true),
@@ -236,10 +236,10 @@ impl Visit {
         self.standing.send_replace(Standing::Failed);
     }
 
-    /// Returns the future that answers this request.
+    /// Returns the future that handles this request.
     ///
     /// # Errors
-    /// The request itself, when this connection may not use its path. It must then be answered like a request for an
+    /// Returns the request if this connection may not use its path. It must then be treated like a request for an
     /// unknown path.
     pub fn route(self: &Arc<Visit>, exchange: Exchange) -> Result<BoxFuture<'static, ()>, Box<Exchange>> {
         let path = exchange.0.uri().path();
@@ -294,7 +294,8 @@ impl Visit {
         self.standing.send_replace(standing);
     }
 
-    /// Returns `None` if the caller was refused. It has then been told the reason, and the failure was logged.
+    /// Returns `None` if the caller was rejected. In that case the reason has been sent to the caller, and the failure
+    /// has been logged.
     async fn try_handshake(
         self: &Arc<Visit>,
         exchange: Exchange,
@@ -339,7 +340,7 @@ impl Visit {
         let frame = verdict.reply.to_bytes();
         let peer = self.settle(verdict);
         if let Some(peer) = &peer {
-            // Set before the answer is sent, so that the caller's next request is accepted.
+            // Set before the response is sent, so that the caller's next request is accepted.
             self.standing.send_replace(Standing::Proven(peer.clone()));
         }
         send_all(&mut reply, frame, true).await?;
@@ -417,7 +418,7 @@ impl Visit {
         self.door.service.turned_away(peer, target, refused);
     }
 
-    /// Reads frames until the stream ends. An error in the frames ends this stream only, not the connection.
+    /// Reads frames until the stream ends. A malformed frame closes only this stream, not the connection.
     async fn take_messages(self: Arc<Visit>, from: Arc<PeerIdentity>, exchange: Exchange) {
         let (request, mut respond) = exchange;
         let mut body = request.into_body();
@@ -552,7 +553,7 @@ fn is_from(peer: &PeerIdentity, message: &raft::Message) -> bool {
         && sender.boot == identity.boot
 }
 
-/// Reason for this node's log. The caller gets the sentence of [`Refused`].
+/// The reason to write to this node's log. The caller gets the message of [`Refused`].
 fn why_not(refused: &Refused) -> &'static str {
     match refused {
         Refused::TokenUnset => {

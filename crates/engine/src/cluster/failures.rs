@@ -1,4 +1,4 @@
-//! Limits log lines about failures to one a minute for each source, so that repeated failures do not fill the disk.
+//! Rate-limits failure logs to one line per minute for each source, so that repeated failures do not fill the disk.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -8,14 +8,14 @@ use tokio::time::Instant;
 
 use super::limits::{LOG_EVERY, SOURCES_MAX};
 
-/// Sources that failed recently. The key `None` stands for all sources beyond the limit.
+/// Sources that failed recently. The key `None` represents all sources beyond the limit.
 #[derive(Debug)]
 pub struct Failures<K>(Mutex<HashMap<Option<K>, RecentFailures>>);
 
 #[derive(Debug)]
 struct RecentFailures {
     logged: Instant,
-    /// Failures since the last log line.
+    /// Failures suppressed since the last log line.
     silent: u64,
 }
 
@@ -26,8 +26,8 @@ impl<K: Eq + Hash> Failures<K> {
         Failures(Mutex::new(HashMap::new()))
     }
 
-    /// Records a failure of `source`. Returns `Some` if it should be logged, with the number of failures that were not
-    /// logged since the last line, if there are any. (A field with `None` does not appear in the log.)
+    /// Records a failure of `source`. Returns `Some` if it should be logged, with the number of failures suppressed
+    /// since the last line, if any. (A `None` field does not appear in the log.)
     pub fn note(&self, source: K, now: Instant) -> Option<Option<u64>> {
         let mut sources = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         let mut key = Some(source);

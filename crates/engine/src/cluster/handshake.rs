@@ -1,5 +1,5 @@
-//! The handshake, without any I/O: frames in, frames out. [`super::door`] and [`super::dial`] carry the frames. "Door"
-//! stands for the called node.
+//! The handshake logic, without any I/O: frames in, frames out. [`super::door`] and [`super::dial`] transfer the
+//! frames. The called node is the server.
 //!
 //! ```text
 //! caller                                             door
@@ -15,13 +15,13 @@
 //! ```
 //!
 //! The caller authenticates first, so that a port scanner receives no data from which it could guess the token. The
-//! caller's proof covers the door's challenge and all of Hello: the caller's nonce, its identity and *the node it
-//! expects*. The door's proof covers the same and the answer. So neither proof can be replayed, sent back to its author
-//! or used with another node.
+//! caller's proof covers the server's challenge and all of Hello: the caller's nonce, its identity and *the node it
+//! expects*. The server's proof covers the same data plus the response. Neither proof can therefore be replayed,
+//! reflected to its sender or used with another node.
 //!
 //! | bytes | handshake frame |
 //! |---|---|
-//! | 1 | 1 challenge, 2 hello, 3 answer, 4 refused without proof |
+//! | 1 | 1 challenge, 2 hello, 3 answer, 4 rejected without proof |
 //! | 4 | length of the rest, big-endian, at most 4 KiB |
 //! | n | 1: nonce (32). 2: proof (32), `cluster.Hello`. 3: proof (32), `cluster.Answer`. 4: a number (1) |
 
@@ -38,7 +38,7 @@ const CHALLENGE: u8 = 1;
 const HELLO: u8 = 2;
 const ANSWER: u8 = 3;
 const REFUSED: u8 = 4;
-/// Type and length.
+/// Size of the frame header: type and length.
 const HEAD_BYTES: usize = 5;
 
 /// A handshake frame. Proofs are not verified yet.
@@ -50,7 +50,7 @@ pub(super) enum Frame {
     Hello(Proof, Bytes),
     /// Proof of the called node and the bytes it covers, which are not parsed yet.
     Answer(Proof, Bytes),
-    /// Refusal without a proof, so it may come from anybody at that address.
+    /// Rejection without a proof, so any process at that address could have sent it.
     Refused(Refused),
 }
 
@@ -118,9 +118,9 @@ pub(super) struct HandshakeResult {
     pub(super) reply: Frame,
     /// Identity of the caller. `None` unless its proof was valid and its hello could be parsed.
     pub(super) caller: Option<(Kind, Identity, Target)>,
-    /// Place of the secret that the caller has proved, in the order of the settings. 0 if its proof was not valid.
+    /// Index of the secret that the caller has proved, in the order of the settings. 0 if the proof was invalid.
     pub(super) secret: usize,
-    /// The protocol version agreed on, or the reason for the refusal.
+    /// The negotiated protocol version, or the reason for the rejection.
     pub(super) result: Result<u32, Refused>,
 }
 
@@ -150,7 +150,7 @@ pub(super) fn judge(
     }
 }
 
-/// Makes the answer to an authenticated caller. `token` has only the secret that the caller has proved.
+/// Creates the response to an authenticated caller. `token` contains only the secret that the caller has proved.
 pub(super) fn answer(
     token: &ClusterToken,
     door: &Identity,
@@ -194,8 +194,8 @@ fn why_unproved(token: &ClusterToken, challenge: &Nonce, proof: &Proof, hello: &
     }
 }
 
-/// Accepts a caller only if it and this node agree on who both are. A mismatch occurs when an address was reused, a
-/// data folder was restored elsewhere, or a node has lost its data.
+/// Accepts a caller only if both sides agree on each other's identity. A mismatch occurs when an address was reused, a
+/// data directory was restored elsewhere, or a node has lost its data.
 fn admit(kind: Kind, hello: &Hello, door: &Identity) -> Result<u32, Refused> {
     if hello.version < VERSION_MIN {
         return Err(Refused::Version {
@@ -261,10 +261,10 @@ pub(super) struct Caller {
     hello: Bytes,
 }
 
-/// Reason why a handshake failed, for the caller.
+/// Handshake error on the caller's side.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    /// The called node refused this one.
+    /// The called node rejected this node.
     #[error("the remote node rejected the connection: {0}")]
     Refused(#[source] Refused),
     /// The server does not know the token, or does not speak the peer protocol.
@@ -278,7 +278,7 @@ pub enum HandshakeError {
 }
 
 impl Caller {
-    /// Answers a challenge. Returns the frame to send and the state needed to check the reply.
+    /// Responds to a challenge. Returns the frame to send and the state needed to verify the reply.
     pub(super) fn answer(
         token: &ClusterToken,
         challenge: Nonce,
@@ -308,10 +308,11 @@ impl Caller {
         )
     }
 
-    /// Checks the reply of the called node. Returns the protocol version agreed on and the node's identity.
+    /// Verifies the reply of the called node. Returns the negotiated protocol version and the node's identity.
     ///
     /// # Errors
-    /// Also when the called node accepts this one but is not the expected node. Each side checks this for itself.
+    /// Also fails if the called node accepts this node but is not the expected one. Each side checks this
+    /// independently.
     pub(super) fn judge(&self, frame: Frame) -> Result<(u32, Identity), HandshakeError> {
         let (proof, answer) = match frame {
             Frame::Answer(proof, answer) => (proof, answer),

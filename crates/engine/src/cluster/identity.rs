@@ -10,23 +10,23 @@ use storage::ClusterId;
 use super::limits::ADDRESS_BYTES_MAX;
 use proto::cluster as pb;
 
-/// A running node, as it introduces itself in the handshake.
+/// Identity of a running node, as presented in the handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// Cluster of the node; `None` before it is part of one.
     pub cluster_id: Option<ClusterId>,
-    /// Id of the node. 0 only for an operator's command, which is not a node.
+    /// ID of the node. 0 only for an operator command, which is not a node.
     pub node_id: NodeId,
-    /// Distinguishes successive members with the same id: a node that has lost its data gets a new incarnation.
+    /// Distinguishes successive members with the same ID: a node that has lost its data gets a new incarnation.
     pub incarnation: Incarnation,
-    /// Number of the start within this incarnation; 0 before the first start.
+    /// Boot number within this incarnation; 0 before the first start.
     pub boot: Boot,
-    /// Highest feature level of the replicated state that its binary supports.
+    /// Highest feature level of the replicated state that the node's binary supports.
     pub feature_level: u32,
-    /// `host:port` of its own peer port, for connections from other nodes.
+    /// `host:port` of the node's peer port, for connections from other nodes.
     pub address: String,
-    /// The cluster to which it belonged before it was recovered as the only member of a new one (`rnacos recover
-    /// force-single`).
+    /// The cluster to which the node belonged before it was recovered as the only member of a new one
+    /// (`rnacos recover force-single`).
     pub former_cluster_id: Option<ClusterId>,
     /// Random number chosen by each process, see [`super::Starts`]; 0 for versions that do not send it.
     pub process: u64,
@@ -37,7 +37,7 @@ pub struct Identity {
 pub enum Kind {
     /// A member of this cluster: may send raft messages and make every call.
     Member,
-    /// A node that wants to become a member: may ask to join.
+    /// A node that wants to become a member: may request to join.
     Joiner,
     /// An `rnacos cluster …` command: may query the status and request changes.
     Operator,
@@ -67,11 +67,11 @@ impl Kind {
 pub struct PeerIdentity {
     /// Kind of caller. A node that was called always counts as a member.
     pub kind: Kind,
-    /// Protocol version agreed on.
+    /// The negotiated protocol version.
     pub version: u32,
-    /// The identity it claims. Anyone who has the token could claim it.
+    /// The identity that the peer claims. Any holder of the token could claim it.
     pub identity: Identity,
-    /// Address of the other end.
+    /// Remote address of the connection.
     pub remote: SocketAddr,
 }
 
@@ -80,7 +80,7 @@ pub struct PeerIdentity {
 pub struct Local(Arc<RwLock<Arc<Identity>>>);
 
 impl Local {
-    /// Creates it with the identity known so far.
+    /// Creates the shared value from the identity known so far.
     pub fn new(identity: Identity) -> Local {
         Local(Arc::new(RwLock::new(Arc::new(identity))))
     }
@@ -123,13 +123,13 @@ pub struct Target {
     pub node_id: Option<NodeId>,
     /// The incarnation of the node.
     pub incarnation: Option<Incarnation>,
-    /// The newest start of that node seen by the caller: its boot number and the number of the process.
+    /// The newest boot of that node seen by the caller: its boot number and its random process number.
     pub newest: Option<(Boot, u64)>,
 }
 
 impl Target {
-    /// The start known to the caller, if it is newer than this process or is another process with the same boot number.
-    /// This process then runs on an older copy of the data folder.
+    /// Returns the boot known to the caller if it is newer than this process, or belongs to another process with the
+    /// same boot number. In that case this process runs on an older copy of the data directory.
     pub(super) fn later_than(&self, identity: &Identity) -> Option<Boot> {
         let (boot, process) = self.newest?;
         let is_later = boot > identity.boot || (boot == identity.boot && process != identity.process);
@@ -170,7 +170,7 @@ impl Hello {
 }
 
 impl Identity {
-    /// Identity of an operator's command, which is neither a node nor part of a cluster.
+    /// Identity of an operator command, which is neither a node nor part of a cluster.
     pub fn operator() -> Identity {
         Identity {
             cluster_id: None,
@@ -198,7 +198,7 @@ impl Identity {
         }
     }
 
-    /// `None` for a cluster id of the wrong length or an invalid address.
+    /// Returns `None` if the cluster ID has the wrong length or the address is invalid.
     pub(super) fn from_proto(identity: pb::Identity) -> Option<Identity> {
         if identity.address.len() > ADDRESS_BYTES_MAX || identity.address.contains(char::is_control) {
             return None;
@@ -216,13 +216,13 @@ impl Identity {
     }
 }
 
-/// The 16 bytes of the id; empty for `None`.
+/// The 16 bytes of the ID; empty for `None`.
 pub(super) fn cluster_id_bytes(id: Option<ClusterId>) -> Bytes {
     id.map(|id| Bytes::copy_from_slice(&id.0.to_be_bytes()))
         .unwrap_or_default()
 }
 
-/// Reverse of [`cluster_id_bytes`]. The outer `None` stands for a wrong length.
+/// Inverse of [`cluster_id_bytes`]. The outer `None` indicates a wrong length.
 pub(super) fn cluster_id(bytes: &[u8]) -> Option<Option<ClusterId>> {
     if bytes.is_empty() {
         return Some(None);

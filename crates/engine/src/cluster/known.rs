@@ -1,43 +1,44 @@
-//! What this node has learned about the addresses that it calls: whether TLS is spoken there, and which cluster token is
-//! accepted. So only the first connection to a node pays for an attempt in vain.
+//! Caches, for each address that this node dials, whether the peer uses TLS and which cluster token it accepts. Only
+//! the first connection to a node therefore pays for a failed attempt.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Maximum number of addresses. A cluster has at most 64 members. When there are more, all are forgotten.
+/// Maximum number of cached addresses. A cluster has at most 64 members. The cache is cleared when this limit is
+/// exceeded.
 const ADDRESSES_MAX: usize = 1_024;
 
-/// Failures in a row after which a node that has spoken TLS before may be called in clear text: its certificate may have
-/// been removed. A single failure happens when it restarts.
+/// Consecutive failures after which a node that used TLS before may be dialled in plaintext, since its certificate may
+/// have been removed. A restart causes a single failure.
 const FAILURES_MIN: u32 = 2;
 
-/// See the module documentation. Clones share their content.
+/// Dial hints by address. Clones share the same cache.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Known(Arc<Mutex<HashMap<String, Place>>>);
 
-/// What is known about one address.
+/// Dial hint for one address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Place {
-    /// Place of the secret that was accepted last, in the order of the settings.
+    /// Index of the most recently accepted secret, in the order of the settings.
     pub(super) secret: usize,
-    /// Whether TLS was ever spoken there.
+    /// Whether the peer has used TLS before.
     pub(super) speaks_tls: bool,
-    /// Connections in a row that broke.
+    /// Number of consecutive failed connections.
     broken: u32,
 }
 
 impl Known {
-    /// What is known about an address.
+    /// Returns the hint for an address.
     pub(super) fn of(&self, address: &str) -> Place {
         self.lock().get(address).copied().unwrap_or_default()
     }
 
-    /// A connection was established with this secret.
+    /// Records that a connection was established with this secret.
     pub(super) fn accepts(&self, address: &str, secret: usize) {
         self.change(address, |place| place.secret = secret);
     }
 
-    /// A connection in TLS was established, or the node has refused one in TLS.
+    /// Records that a TLS connection was established, or that the node rejected a connection over TLS.
     pub(super) fn speaks_tls(&self, address: &str) {
         self.change(address, |place| {
             place.speaks_tls = true;
@@ -45,15 +46,15 @@ impl Known {
         });
     }
 
-    /// The connection broke, before TLS was established or (`in_tls`) afterwards. Returns whether the node may be called
-    /// in clear text instead.
+    /// Records that the connection failed, either before TLS was established or (`in_tls`) afterwards. Returns whether
+    /// to fall back to plaintext.
     pub(super) fn broke(&self, address: &str, in_tls: bool) -> bool {
         let mut may = false;
         self.change(address, |place| {
             place.broken = place.broken.saturating_add(1);
             place.speaks_tls |= in_tls;
             may = !place.speaks_tls || place.broken >= FAILURES_MIN;
-            // After so many failures, it no longer has the certificate that it had.
+            // After this many failures, assume that the peer no longer has a certificate.
             place.speaks_tls &= in_tls || !may;
         });
         may

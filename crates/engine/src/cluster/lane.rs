@@ -9,8 +9,7 @@
 //!          +--- idle, or the peer left: end the stream <-- carry: queue -> frames -> one HTTP/2 stream
 //! ```
 //!
-//! Each lane has its own connection. So a heartbeat never waits in a socket behind a piece of a snapshot or a long
-//! append.
+//! Each lane has its own connection, so a heartbeat never waits in a socket behind a snapshot chunk or a large append.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -44,7 +43,7 @@ pub enum Class {
     Control,
     /// Appends and forwarded proposals.
     Log,
-    /// Pieces of snapshots.
+    /// Snapshot chunks.
     Bulk,
 }
 
@@ -52,7 +51,7 @@ impl Class {
     /// All classes.
     pub const ALL: [Class; 3] = [Class::Control, Class::Log, Class::Bulk];
 
-    /// The class of a message. Order is kept within a lane only; the core accepts messages in any order.
+    /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
     pub(super) fn of(message: &Message) -> Class {
         match &message.body {
             Body::Append(_) | Body::Forward(_) => Class::Log,
@@ -77,13 +76,14 @@ pub(super) struct Lane {
     pub(super) queue: Queue,
     /// Whether the lane has an authenticated connection.
     pub(super) connected: AtomicBool,
-    /// Set while it is connected in clear text although the peer has a certificate: the reason.
+    /// The reason why TLS is not used. Set while the lane is connected in plaintext although the peer has a
+    /// certificate.
     pub(super) clear_text: Mutex<Option<String>>,
-    /// Number of connections made.
+    /// Number of connections established.
     pub(super) connects: AtomicU64,
-    /// Messages handed to a connection.
+    /// Messages written to a connection.
     pub(super) messages: AtomicU64,
-    /// Bytes of their frames.
+    /// Total frame size of the written messages, in bytes.
     pub(super) bytes: AtomicU64,
     /// Messages dropped because they exceed the maximum size of a frame. Each is logged.
     pub(super) oversize: AtomicU64,
@@ -92,13 +92,13 @@ pub(super) struct Lane {
 /// Reason why a connection of a lane ended.
 #[derive(Debug)]
 enum End {
-    /// Everything was sent, and the peer has left the cluster or the lane was idle for long.
+    /// All messages were sent, and the peer has left the cluster or the lane reached its idle timeout.
     Finished,
     /// The connection or the stream failed, or the peer closed it.
     Broken(StreamError),
-    /// The peer does not answer pings.
+    /// The peer does not respond to pings.
     Silent,
-    /// The peer has a new address, or another lane found that it does not answer.
+    /// The peer has a new address, or another lane found it unresponsive.
     Renew,
 }
 
@@ -116,8 +116,8 @@ impl Lane {
         }
     }
 
-    /// The task of the lane. It ends after the peer has left the cluster, when everything was sent or [`LEAVE_WITHIN`]
-    /// has passed.
+    /// Runs the lane. After the peer has left the cluster, the task exits once all messages were sent or
+    /// [`LEAVE_WITHIN`] has elapsed.
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
             () = self.work(&peer) => {}
@@ -132,7 +132,7 @@ impl Lane {
         self.queue.drop_all(false);
     }
 
-    /// Reports lost messages to the core: the first one at once, further ones at most every [`LOST_REPORT_EVERY`].
+    /// Reports lost messages to the core: the first loss immediately, later ones at most every [`LOST_REPORT_EVERY`].
     async fn report_losses(&self, peer: &Peer) {
         loop {
             self.queue.lost().await;
@@ -145,8 +145,8 @@ impl Lane {
         let mut failures = 0;
         loop {
             if !self.is_eager(peer) {
-                // A failed attempt to connect closes the queue. A lane that connects on demand starts again with the
-                // next message, so the queue must accept it.
+                // A failed connection attempt closes the queue. An on-demand lane retries on the next message, so the
+                // queue must accept that message.
                 self.queue.open();
             }
             tokio::select! {
@@ -161,7 +161,8 @@ impl Lane {
                 Err(error) => {
                     failures += 1;
                     self.queue.drop_all(false);
-                    // A node that stops accepts connections for another moment, and closes them. That is not news.
+                    // A node that is shutting down briefly keeps accepting connections and then closes them, so the
+                    // first failure is not worth reporting.
                     if failures > 1 {
                         self.log_failure(peer, &error);
                     }
@@ -172,7 +173,7 @@ impl Lane {
                         failures = 0;
                         continue;
                     }
-                    // A connection that the peer accepts and closes at once also counts as a failure.
+                    // A connection that the peer accepts and closes immediately also counts as a failure.
                     failures = if clock::now() < started + DIAL_WITHIN {
                         failures + 1
                     } else {
@@ -184,8 +185,8 @@ impl Lane {
         }
     }
 
-    /// Returns whether the lane stays connected without messages. This holds for members, on the lanes that determine
-    /// latency. All others connect when there is something to send.
+    /// Returns whether the lane stays connected while idle. This applies to the latency-critical lanes of members. All
+    /// other lanes connect on demand.
     fn is_eager(&self, peer: &Peer) -> bool {
         self.class != Class::Bulk && !peer.is_guest()
     }
@@ -229,7 +230,7 @@ impl Lane {
                 }
             }
         }
-        // Messages in transit may be lost. Those in the queue date from before the failure and are dropped as well.
+        // In-flight messages may be lost. Queued messages predate the failure and are dropped as well.
         self.queue.count_lost(1);
         self.queue.drop_all(true);
         false
@@ -267,7 +268,7 @@ impl Lane {
         }
     }
 
-    /// Sends messages from the queue until the peer has left the cluster or a lane on demand was idle for long.
+    /// Sends queued messages until the peer leaves the cluster or an on-demand lane reaches its idle timeout.
     async fn write(&self, peer: &Peer, stream: &mut SendStream<Bytes>) -> Result<(), StreamError> {
         let mut batch = Vec::new();
         let mut out = BytesMut::with_capacity(CHUNK_BYTES);
@@ -275,7 +276,7 @@ impl Lane {
             if !self.wait_for_work(peer).await {
                 return Ok(());
             }
-            // Messages stay in the queue until the stream has room, because the queue enforces the limit.
+            // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
             capacity(stream, CHUNK_BYTES).await?;
             self.queue.take(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
             self.encode(peer, &mut batch, &mut out);
@@ -315,8 +316,8 @@ impl Lane {
         self.bytes.fetch_add(out.len() as u64, Ordering::Relaxed);
     }
 
-    /// Completes when a ping is not answered in time. Only the control lane sends pings: on a busy log or bulk
-    /// connection, an answer may be late although the peer is healthy.
+    /// Completes when a ping times out. Only the control lane sends pings: on a busy log or bulk connection, the
+    /// response may be late although the peer is healthy.
     async fn ping(&self, pings: Option<PingPong>) {
         match (self.class, pings) {
             (Class::Control, Some(pings)) => until_silent(pings, PING_EVERY, PING_WITHIN).await,
@@ -324,7 +325,7 @@ impl Lane {
         }
     }
 
-    /// Waits until the next attempt to connect. The pause ends early when the peer connects to this node or has a new
+    /// Waits until the next connection attempt. The wait ends early if the peer connects to this node or changes its
     /// address, since it is then likely to be reachable.
     async fn pause(&self, peer: &Peer, until: Instant, mut calls: Renewal) {
         let mut renewal = peer.renewal();
@@ -348,7 +349,7 @@ impl Lane {
 /// See [`Peer::renewal`].
 pub(super) type Renewal = tokio::sync::watch::Receiver<u64>;
 
-/// Pings the peer again and again. Completes when a ping is not answered within `within`.
+/// Pings the peer periodically. Completes when a ping gets no response within `within`.
 pub(super) async fn until_silent(mut pings: PingPong, every: Duration, within: Duration) {
     loop {
         sleep(every).await;
@@ -358,7 +359,7 @@ pub(super) async fn until_silent(mut pings: PingPong, every: Duration, within: D
     }
 }
 
-/// The peer answers when the stream begins and when it ends. Any other answer is a refusal.
+/// The peer responds when the stream begins and when it ends. Any other response is a rejection.
 async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
     if !is_answer(response.status(), response.headers()) {
@@ -369,15 +370,14 @@ async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
     Ok(())
 }
 
-/// Time from the start of one attempt to connect to the next. It begins with [`BACKOFF_MIN`] and doubles up to
-/// [`BACKOFF_MAX`]. A quarter of it is random, so that nodes that have lost each other do not retry at the same
-/// moments.
+/// Interval between the starts of two connection attempts. It begins at [`BACKOFF_MIN`] and doubles up to
+/// [`BACKOFF_MAX`]. 25% of it is jitter, so that disconnected nodes do not retry in lockstep.
 pub(super) fn backoff(failures: u32) -> Duration {
     let full = BACKOFF_MIN.saturating_mul(1 << failures.min(8)).min(BACKOFF_MAX);
     full.mul_f64(rand::rng().random_range(0.75..=1.0))
 }
 
-/// The reason given by the peer, if the attempt failed because the peer refused this node.
+/// The reason given by the peer, if the attempt failed because the peer rejected this node.
 pub(super) fn refusal(error: &DialError) -> Option<&super::refused::Refused> {
     match error {
         DialError::Handshake {

@@ -1,5 +1,5 @@
-//! Links: streams of frames in both directions between two members, for data that is not in the log. Each [`LinkKind`]
-//! has its own links: one carries records of the service registry, the other forwarded client requests.
+//! Links: bidirectional frame streams between two members, for data that is not in the log. Each [`LinkKind`] has its
+//! own links: one carries service registry records, the other forwarded client requests.
 //!
 //! ```text
 //!   node 1 (the lower id connects)                                      node 2 (Door: accepts connections of members)
@@ -7,9 +7,9 @@
 //!                          Link::send -> queue --^                              ^-- queue <- Link::send
 //! ```
 //!
-//! In each pair of members, the one with the lower id opens a connection for each kind. It retries at least once a
-//! second while that fails. A link is one HTTP/2 request to `/Distro` or `/Forward`. The bodies of the request and of
-//! its response consist of frames:
+//! In each pair of members, the one with the lower ID opens a connection for each kind, and retries at least once per
+//! second on failure. A link is one HTTP/2 request to `/Distro` or `/Forward`. The request and response bodies consist
+//! of frames:
 //!
 //! | bytes | content |
 //! |---|---|
@@ -21,18 +21,17 @@
 //! `opened`, then one of `received` for each frame, then one of `closed`. A newer link of the same peer and kind
 //! replaces the older one: `closed` is called for the older link before `opened` for the newer.
 //!
-//! **No outdated frames.** While a process is suspended, frames for it wait in buffers. They must not be handled when
-//! it resumes: the sender of a forwarded request, for example, has meanwhile executed it itself. So
-//! [`LinkService::is_late`] is checked immediately before each frame is passed on. When the service notices the
-//! suspension, it calls [`Links::reset`], which ends all links of a kind. The documentation of `reset` explains why no
-//! frame passes between these two measures.
+//! **No stale frames.** While a process is suspended, frames for it wait in buffers. They must not be handled when it
+//! resumes: the sender of a forwarded request, for example, has executed it locally in the meantime.
+//! [`LinkService::is_late`] is therefore checked immediately before each frame is delivered. When the service detects
+//! the suspension, it calls [`Links::reset`], which closes all links of a kind. The documentation of `reset` explains
+//! why no frame can slip through between these two mechanisms.
 //!
-//! **Failed peers.** A link ends when its socket reports an error, or when the peer does not answer the pings of the
-//! node that opened it. Each node also sends pings on its connection for heartbeats and votes (`lane`). If the peer
-//! does not answer those, all connections to it are closed. A service that learns of a failure earlier calls
-//! [`Link::close`].
+//! **Failed peers.** A link ends when its socket reports an error, or when the peer does not respond to the pings of
+//! the node that opened it. Each node also sends pings on its connection for heartbeats and votes (`lane`). If those
+//! time out, all connections to the peer are closed. A service that detects a failure earlier calls [`Link::close`].
 //!
-//! This module does not know what the frames contain.
+//! The content of the frames is opaque to this module.
 
 mod dialled;
 mod frame_queue;
@@ -59,8 +58,8 @@ pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
 pub enum LinkKind {
     /// Records of the service registry, which each node sends to all others.
     Distro,
-    /// Client requests forwarded to the responsible node, and the answers. These are small frames that must not wait
-    /// behind records.
+    /// Client requests forwarded to the responsible node, and their responses. These are small frames that must not
+    /// wait behind records.
     Forward,
 }
 
@@ -97,31 +96,31 @@ pub struct LinkId(pub u64);
 #[error("the send queue to the peer is full, or the connection is closed")]
 pub struct FrameRefused;
 
-/// A frame that no version would send, so the link cannot be trusted any more.
+/// A frame that is invalid in every version, so the link can no longer be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Malformed(pub String);
 
 /// Receives the events of links.
 ///
-/// These methods are called by the tasks that read the connections, for several links at once, so they must not block.
-/// They may call all methods of [`Link`] and [`Links`], even while holding their own locks: none of those methods calls
-/// the service back.
+/// These methods are called by the tasks that read the connections, concurrently for several links, so they must not
+/// block. They may call any method of [`Link`] and [`Links`], even while holding their own locks: none of those methods
+/// calls back into the service.
 pub trait LinkService: Send + Sync + fmt::Debug + 'static {
-    /// A link was established and accepts frames. The first call for each link.
+    /// Called when a link is established and accepts frames. This is the first call for each link.
     fn opened(&self, kind: LinkKind, peer: NodeId, link: Link);
 
-    /// The next frame of a link.
+    /// Called for each frame received on a link.
     ///
     /// # Errors
-    /// [`Malformed`] ends the link. It is counted, and logged once a minute for each peer.
+    /// [`Malformed`] closes the link. The error is counted, and logged once per minute for each peer.
     fn received(&self, kind: LinkKind, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed>;
 
-    /// A link has ended and its waiting frames were dropped. The last call for each link.
+    /// Called when a link has ended and its queued frames were dropped. This is the last call for each link.
     fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId);
 
-    /// Returns true when this node was suspended for so long that frames which may have waited in links of this kind
-    /// must not be acted on. Checked immediately before each frame is passed on or sent; true ends the link instead.
+    /// Returns true if this node was suspended for so long that buffered frames on links of this kind must not be
+    /// processed. Checked immediately before each frame is delivered or sent; true closes the link instead.
     ///
     /// The check should be a cheap comparison of the clock with the owner's last tick. The process may also be
     /// suspended between this check and the handling of the frame. Code that depends on the time (a deadline, a
@@ -144,9 +143,9 @@ struct LinkState {
     /// Number of [`Links::reset`] calls for this kind, read before the peer could send anything on this link.
     epoch: u64,
     queue: FrameQueue,
-    /// Cancelled when the link is to end: no frame is passed on or sent after that.
+    /// Cancelled when the link must close: no frame is delivered or sent afterwards.
     closing: CancellationToken,
-    /// Cancelled after the service was notified of the end.
+    /// Cancelled after the service was notified that the link has closed.
     ended: CancellationToken,
 }
 
@@ -170,17 +169,17 @@ impl Link {
         }))
     }
 
-    /// Which one it is.
+    /// The ID of the link.
     pub fn id(&self) -> LinkId {
         self.0.id
     }
 
-    /// What it carries.
+    /// The kind of frames that the link carries.
     pub fn kind(&self) -> LinkKind {
         self.0.kind
     }
 
-    /// Who is at the other end.
+    /// The node at the other end.
     pub fn peer(&self) -> NodeId {
         self.0.peer
     }
@@ -194,14 +193,13 @@ impl Link {
         self.0.queue.push(frame)
     }
 
-    /// Size of the frames that were accepted but not yet handed to the connection, with a small overhead for each
-    /// frame.
+    /// Size of the frames that are queued but not yet written to the connection, plus a small overhead per frame.
     pub fn waiting_bytes(&self) -> usize {
         self.0.queue.bytes()
     }
 
-    /// Ends the link soon. No further frame is passed on, and waiting frames are dropped. The link's task then calls
-    /// `closed` of the service. Repeated calls have no effect.
+    /// Closes the link asynchronously. No more frames are delivered, and queued frames are dropped. The link's task
+    /// then calls the service's `closed`. Idempotent.
     pub fn close(&self) {
         self.0.closing.cancel();
         self.0.queue.close();

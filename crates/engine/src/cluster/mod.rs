@@ -8,15 +8,15 @@
 //!                       PeerService <-- messages, calls, sightings -------------------+
 //! ```
 //!
-//! - [`Door`]: the server side. It parses no request of a connection before the caller has proved that it has the
+//! - [`Door`]: the server side. It parses no request on a connection until the caller has proved that it has the
 //!   cluster token (`handshake`).
-//! - [`Transport`]: sends raft messages without blocking. Its queues are bounded; it drops messages beyond the bound
-//!   and reports this to the core, which sends again. Each class of messages has its own connection, so that a
-//!   heartbeat never waits behind a snapshot.
-//! - `wire`: the encoding of raft messages. Log entries are transferred as the records that their leader made.
-//! - [`Links`]: bidirectional streams between members, for data that do not go through the log.
-//! - [`Starts`]: detects processes that run on a copy of a node's data folder.
-//! - [`PeerClient`]: calls by callers that are not members (joining, `rnacos cluster …`).
+//! - [`Transport`]: sends raft messages without blocking. Its queues are bounded; it drops excess messages and reports
+//!   this to the core, which resends them. Each class of messages has its own connection, so that a heartbeat never
+//!   waits behind a snapshot.
+//! - `wire`: the encoding of raft messages. Log entries are transferred as the records that their leader created.
+//! - [`Links`]: bidirectional streams between members, for data that does not go through the log.
+//! - [`Starts`]: detects processes that run on a copy of a node's data directory.
+//! - [`PeerClient`]: calls from non-members (joining nodes, `rnacos cluster …`).
 //! - [`PeerService`]: handles messages and calls of peers. This module knows neither the rules of raft nor the state
 //!   machine; it only converts and transfers messages.
 //!

@@ -1,4 +1,4 @@
-//! A node to which this one sends messages: its address, its lanes and its state.
+//! A remote node to which this node sends messages: its address, lanes and state.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -23,13 +23,13 @@ pub(super) struct Peer {
     id: NodeId,
     incarnation: Incarnation,
     credentials: Credentials,
-    /// A guest is a caller that is not in the known membership (yet). It gets answers while it is connected to this
+    /// A guest is a caller that is not (yet) in the known membership. It gets responses while it is connected to this
     /// node.
     guest: bool,
     address: Mutex<String>,
-    /// Incremented when all connections to this peer must be made anew.
+    /// Incremented when all connections to this peer must be re-established.
     renewals: watch::Sender<u64>,
-    /// Incremented when the peer has connected to this node, which ends pauses between attempts to connect to it.
+    /// Incremented when the peer connects to this node, which interrupts the backoff of outgoing connection attempts.
     calls: watch::Sender<u64>,
     leaving: CancellationToken,
     /// Whether the tasks for links to this peer were started.
@@ -37,40 +37,40 @@ pub(super) struct Peer {
     lanes: [Arc<Lane>; 3],
     service: Arc<dyn PeerService>,
     last_error: Mutex<Option<String>>,
-    /// How the peer has connected to this node last.
+    /// Properties of the peer's most recent incoming connection.
     arrival: Mutex<Arrival>,
     failures: Failures<String>,
     failed_dials: AtomicU64,
 }
 
-/// How a peer has connected to this node.
+/// Security properties of an incoming connection from a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Arrival {
-    /// Without TLS.
+    /// The connection does not use TLS.
     pub(super) in_clear_text: bool,
-    /// With a cluster token that is being replaced.
+    /// The peer used a cluster token that is being rotated out.
     pub(super) with_old_token: bool,
 }
 
 /// State of a peer, for metrics, health checks and the console.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerView {
-    /// The node.
+    /// ID of the peer.
     pub id: NodeId,
     /// Incarnation of the peer.
     pub incarnation: Incarnation,
     /// The address to which this node connects.
     pub address: String,
-    /// Whether the node is missing from the membership known here.
+    /// Whether the peer is missing from the local membership.
     pub guest: bool,
-    /// Error of the last attempt to connect; `None` after a successful one.
+    /// Error of the last connection attempt; `None` after a successful one.
     pub last_error: Option<String>,
-    /// Number of failed attempts to connect.
+    /// Number of failed connection attempts.
     pub failed_dials: u64,
-    /// Set while connections between this node and the peer use clear text although both have a certificate and this
-    /// node prefers TLS: the reason.
+    /// The reason why TLS is not used. Set while connections to or from the peer are plaintext although both nodes have
+    /// a certificate and this node prefers TLS.
     pub clear_text: Option<String>,
-    /// Whether it proves a cluster token that is being replaced.
+    /// Whether the peer authenticates with a cluster token that is being rotated out.
     pub has_old_token: bool,
     /// Lanes of the peer.
     pub lanes: Vec<LaneView>,
@@ -79,19 +79,19 @@ pub struct PeerView {
 /// State of a lane. The counters start when the peer becomes known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneView {
-    /// Class of its messages.
+    /// Class of the lane's messages.
     pub class: Class,
-    /// Whether it has an authenticated connection.
+    /// Whether the lane has an authenticated connection.
     pub connected: bool,
-    /// Connections made.
+    /// Connections established.
     pub connects: u64,
-    /// Messages handed to a connection.
+    /// Messages written to a connection.
     pub messages: u64,
-    /// Bytes of their frames.
+    /// Total frame size of the written messages, in bytes.
     pub bytes: u64,
     /// Messages dropped because there was no connection, the queue was full, or the frame was too large.
     pub dropped: u64,
-    /// Size of the queue.
+    /// Size of the queue in bytes.
     pub queued_bytes: usize,
 }
 
@@ -106,7 +106,7 @@ pub(super) struct PeerParts {
 }
 
 impl Peer {
-    /// Starts the lanes of a peer. They end with `shutdown` or [`Peer::leave`].
+    /// Starts the lanes of a peer. They stop on `shutdown` or [`Peer::leave`].
     pub(super) fn start(parts: PeerParts, shutdown: &Shutdown) -> Arc<Peer> {
         let PeerParts {
             id,
@@ -182,7 +182,7 @@ impl Peer {
         &*self.service
     }
 
-    /// The node, incarnation and cluster that must answer at the peer's address.
+    /// The node, incarnation and cluster expected at the peer's address.
     pub(super) fn target(&self) -> Target {
         Target {
             cluster_id: self.credentials.identity.cluster_id,
@@ -209,17 +209,17 @@ impl Peer {
         self.renew();
     }
 
-    /// Closes all connections to this peer and makes them anew at once.
+    /// Closes all connections to this peer and re-establishes them immediately.
     pub(super) fn renew(&self) {
         self.renewals.send_modify(|renewals| *renewals += 1);
     }
 
-    /// The peer has connected to this node: lanes that pause before the next attempt retry at once.
+    /// Signals that the peer has connected to this node, so that lanes in backoff retry immediately.
     pub(super) fn called(&self) {
         self.calls.send_modify(|calls| *calls += 1);
     }
 
-    /// Notes how the peer has connected to this node.
+    /// Records the properties of the peer's incoming connection.
     pub(super) fn note_arrival(&self, arrival: Arrival) {
         *lock(&self.arrival) = arrival;
     }
@@ -235,12 +235,12 @@ impl Peer {
         })
     }
 
-    /// Notifies of the next [`Peer::called`].
+    /// Subscribes to [`Peer::called`].
     pub(super) fn calls(&self) -> Renewal {
         self.calls.subscribe()
     }
 
-    /// Notifies of the next [`Peer::renew`].
+    /// Subscribes to [`Peer::renew`].
     pub(super) fn renewal(&self) -> Renewal {
         self.renewals.subscribe()
     }
@@ -252,7 +252,7 @@ impl Peer {
         })
     }
 
-    /// The node is no longer a member. The lanes end after queued messages were sent.
+    /// Marks the node as no longer a member. The lanes stop after sending their queued messages.
     pub(super) fn leave(&self) {
         self.leaving.cancel();
     }
@@ -282,7 +282,7 @@ impl Peer {
         *lock(&self.last_error) = Some(error.to_string());
     }
 
-    /// Logs each reason at most once a minute.
+    /// Logs each reason at most once per minute.
     pub(super) fn log_failure(&self, error: &DialError) {
         if refusal(error).is_some_and(Refused::blames_members) && !self.service.knows_members() {
             return;

@@ -1,4 +1,4 @@
-//! Queue of messages for one lane. Its size is limited, and writers never block.
+//! Bounded message queue for one lane. Writers never block.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -25,8 +25,8 @@ struct State {
     messages: VecDeque<(usize, Message)>,
     /// Total weight of `messages` in bytes. At most `bytes_max`, except for a single larger message.
     bytes: usize,
-    /// False while there is no connection. New messages are then dropped at once, so that a peer that returns does not
-    /// first get a queue of outdated messages.
+    /// False while there is no connection. New messages are then dropped immediately, so that a reconnecting peer does
+    /// not first receive a backlog of stale messages.
     open: bool,
 }
 
@@ -92,12 +92,12 @@ impl Queue {
     /// Completes when a message was dropped since the last call.
     ///
     /// # Cancel safety
-    /// As [`Queue::filled`].
+    /// Same as [`Queue::filled`].
     pub(super) async fn lost(&self) {
         self.lost.notified().await;
     }
 
-    /// Begins to accept messages.
+    /// Starts accepting messages.
     pub(super) fn open(&self) {
         self.lock().open = true;
     }
@@ -115,7 +115,7 @@ impl Queue {
         }
     }
 
-    /// Counts messages that were in transit on a connection that broke.
+    /// Counts messages that were in flight on a failed connection.
     pub(super) fn count_lost(&self, messages: u64) {
         self.dropped.fetch_add(messages, Ordering::Relaxed);
         self.lost.notify_one();
@@ -125,7 +125,7 @@ impl Queue {
         self.lock().messages.is_empty()
     }
 
-    /// Total weight of the waiting messages.
+    /// Total weight of the queued messages, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.lock().bytes
     }

@@ -1,4 +1,4 @@
-//! Reasons why a node refuses a caller, with texts that tell the operator what to change.
+//! Reasons why a node rejects a caller, with messages that tell the operator what to change.
 
 use raft::{Boot, Incarnation, NodeId};
 use storage::ClusterId;
@@ -7,9 +7,9 @@ use super::identity::{Identity, Target};
 use super::limits::{ADDRESS_BYTES_MAX, VERSION, VERSION_MIN};
 use proto::cluster as pb;
 
-/// Reason why a node refused a caller. The first variants are sent without a proof, as a number only, so anyone at that
-/// address could send them. They are hints for the operator: a node that tries to join stops and shows them, and a member
-/// goes on as after any failed connection.
+/// Reason why a node rejected a caller. The first variants are sent without a proof, as a number only, so any process
+/// at that address could send them. They are hints for the operator: a joining node stops and prints them, and a member
+/// retries as after any failed connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
     /// The called node has no token and the caller is on another machine.
@@ -93,17 +93,17 @@ pub enum Refused {
         /// The address at which it accepts joining nodes.
         address: String,
     },
-    /// Another node answers at that address.
+    /// A different node responds at that address.
     #[error(
         "expected node {expected} at this address, found node {found}: the address was reused or is wrong"
     )]
     OtherNode {
         /// The expected node.
         expected: NodeId,
-        /// The node that answered.
+        /// The node that responded.
         found: NodeId,
     },
-    /// The node has the expected id but another incarnation.
+    /// The node has the expected ID but a different incarnation.
     #[error(
         "node {node} has a different data directory than when it joined the cluster: if the original is lost, remove \
          the member (rnacos cluster remove {node}) and let the node join again"
@@ -113,10 +113,10 @@ pub enum Refused {
         node: NodeId,
         /// The expected incarnation.
         expected: Incarnation,
-        /// The incarnation that answered.
+        /// The incarnation that responded.
         found: Incarnation,
     },
-    /// The caller has the same id as the called node.
+    /// The caller has the same ID as the called node.
     #[error("both nodes have the ID {0}: give each node a unique ID (RNACOS_RAFT_NODE_ID)")]
     SameNode(NodeId),
     /// Another process with the caller's identity is connected to the called node.
@@ -126,26 +126,26 @@ pub enum Refused {
          its data directory"
     )]
     Twice {
-        /// The node id used by both processes.
+        /// The node ID used by both processes.
         node: NodeId,
         /// Boot number of the other process.
         boot: Boot,
-        /// The address it has given for itself.
+        /// The advertised address of the other process.
         address: String,
-        /// The address it connects from.
+        /// The address from which the other process connects.
         remote: String,
     },
-    /// Another process has used the boot number of the caller, or of the called node, before.
+    /// Another process has already used the boot number of the caller, or of the called node.
     #[error(
         "the data directory of node {node} is an outdated copy: the node reports boot number {boot}, but previously \
          reported {seen}"
     )]
     OldCopy {
-        /// The node to which the folder belongs.
+        /// The node that owns the data directory.
         node: NodeId,
-        /// The boot number it uses.
+        /// The boot number that the node reports.
         boot: Boot,
-        /// The newest boot number seen of this node.
+        /// The newest boot number seen for this node.
         seen: Boot,
     },
 }
@@ -166,12 +166,13 @@ impl Refused {
         Refused::OtherCluster { ours, theirs, node }
     }
 
-    /// Returns whether the reason is that another node than the listed member answers. It is none if the list is old.
+    /// Returns whether the reason is that the responding node is not the listed member. Such a rejection is meaningless
+    /// if the member list is stale.
     pub(super) fn blames_members(&self) -> bool {
         matches!(self, Refused::OtherNode { .. } | Refused::OtherIncarnation { .. })
     }
 
-    /// Returns whether the refusal is permanent until an operator stops a node or changes its settings.
+    /// Returns whether the rejection persists until an operator stops a node or changes its settings.
     pub(super) fn needs_operator(&self) -> bool {
         matches!(
             self,
@@ -196,7 +197,7 @@ impl Refused {
         }
     }
 
-    /// The reverse of [`Refused::unproved_number`].
+    /// Inverse of [`Refused::unproved_number`].
     pub(super) fn from_unproved_number(number: u8) -> Refused {
         match number {
             1 => Refused::LoopbackOnly,
@@ -250,8 +251,7 @@ impl Refused {
         }
     }
 
-    /// Decodes the reason sent by the called node. `caller` and `target` supply the details that were not repeated in
-    /// the answer.
+    /// Decodes the reason sent by the called node. `caller` and `target` supply the details that the response omits.
     pub(super) fn from_proto(refused: &pb::Refused, caller: &Identity, target: &Target) -> Refused {
         let door = refused.door.clone().and_then(Identity::from_proto);
         let door = door.unwrap_or_else(Identity::operator);

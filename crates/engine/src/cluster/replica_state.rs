@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReplicaState {
-    /// It has not caught up with a leader since its start.
+    /// The node has not caught up with a leader since it started.
     Starting,
-    /// It follows the leader, or is the leader.
+    /// The node follows the leader, or is the leader.
     Current,
-    /// It applies nothing, while a current peer is ahead of it.
+    /// The node is not applying entries, while an up-to-date peer is ahead of it.
     Lagging,
-    /// It has no leader, and knows of no better peer.
+    /// The node has no leader, and knows of no peer in a better state.
     Isolated,
 }
 
@@ -35,7 +35,7 @@ impl ReplicaState {
         }
     }
 
-    /// The state with this name; `None` for a name of a later version.
+    /// Parses a state name; `None` for a name added by a later version.
     pub fn parse(name: &str) -> Option<ReplicaState> {
         ReplicaState::ALL.into_iter().find(|state| state.as_str() == name)
     }

@@ -1,16 +1,16 @@
-//! Detects processes that run on a copy of a node's data folder.
+//! Detects processes that run on a copy of a node's data directory.
 //!
-//! Two processes can claim to be the same node: its data folder was copied (a cloned machine, a test with a copy of the
-//! folder), or replaced by an older copy (a backup, a snapshot of the machine). Both violate the assumptions of raft
-//! and can lose committed data. Each start increments the boot number stored in the folder, and each process chooses a
-//! random number. With these, a called node distinguishes:
+//! Two processes can claim to be the same node if its data directory was copied (a cloned machine, a test with a copy
+//! of the directory), or replaced by an older copy (a backup, a machine snapshot). Both violate the assumptions of raft
+//! and can lose committed data. Each start increments the boot number stored in the directory, and each process chooses
+//! a random number. With these, a called node distinguishes:
 //!
-//! | the caller comes | while the process known before | it is |
+//! | caller | previously known process | result |
 //! |---|---|---|
-//! | as the same process | | let in |
-//! | as another one | still answers on a connection | a second process with a copy: refused |
-//! | with a higher boot number | is gone | the node, started again: let in |
-//! | with any other boot number | is gone | the node on an older copy of its folder: refused until it counts itself as suspect |
+//! | same process | | accepted |
+//! | different process | still responds on a connection | a second process with a copy: rejected |
+//! | higher boot number | is gone | the node has restarted: accepted |
+//! | any other boot number | is gone | the node runs on an older copy of its directory: rejected until it marks itself as suspect |
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -26,11 +26,10 @@ use super::limits::STARTS_MAX;
 use super::refused::Refused;
 use crate::clock;
 
-/// Time limit for the other process to answer a ping. It must be shorter than the caller's time limit for the
-/// handshake.
+/// Timeout for the other process to respond to a ping. It must be shorter than the caller's handshake timeout.
 pub(super) const ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 
-/// A process that acted for a node.
+/// One boot of a node, and the process that ran it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Start {
     /// The node.
@@ -54,7 +53,7 @@ impl Start {
     }
 }
 
-/// The newest accepted start of each member. Clones share the list.
+/// The newest accepted boot of each member. Clones share the list.
 #[derive(Clone, Debug)]
 pub struct Starts(Arc<StartList>);
 
@@ -66,10 +65,10 @@ struct StartList {
 
 struct KnownStart {
     start: Start,
-    /// Time of its last connection.
+    /// Time of the process's most recent connection.
     seen: Instant,
-    /// The address it gave, and its connections to this node. Both are empty if it was loaded from an earlier run of
-    /// this node.
+    /// The process's advertised address, and its connections to this node. Both are empty if the entry was loaded from
+    /// an earlier run of this node.
     address: String,
     visits: Vec<Weak<Visit>>,
 }
@@ -81,7 +80,7 @@ impl std::fmt::Debug for KnownStart {
 }
 
 impl Starts {
-    /// Creates the list with the starts that an earlier process of this node has stored.
+    /// Creates the list from the boots that an earlier process of this node has stored.
     pub fn new(known: Vec<Start>) -> Starts {
         let known = known.into_iter().take(STARTS_MAX).map(|start| {
             let known = KnownStart {
@@ -98,19 +97,19 @@ impl Starts {
         }))
     }
 
-    /// All known starts, by node.
+    /// All known boots, ordered by node.
     pub fn list(&self) -> Vec<Start> {
         self.lock().values().map(|known| known.start).collect()
     }
 
-    /// Boot and process number of a member's newest start.
+    /// Boot number and process number of a member's newest boot.
     pub(super) fn newest(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
         let known = self.lock();
         let start = known.get(&(node, incarnation))?.start;
         Some((start.boot, start.process))
     }
 
-    /// Notifies of changes to [`Starts::list`].
+    /// Subscribes to changes of [`Starts::list`].
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.0.changes.subscribe()
     }
@@ -132,7 +131,8 @@ impl Starts {
                         remote: visit.remote().ip().to_string(),
                     });
                 }
-                // A process that was cut off leaves all its connections open, so the others would not answer either.
+                // A partitioned process leaves all its connections open, so the other connections would not respond
+                // either.
                 Some(false) => break,
                 None => {}
             }
@@ -148,7 +148,7 @@ impl Starts {
         Ok(())
     }
 
-    /// The known start of this incarnation, if it is another process.
+    /// The known boot of this incarnation, if it belongs to a different process.
     fn other_than(&self, start: Start) -> Option<KnownStart> {
         let known = self.lock();
         let known = known.get(&(start.node, start.incarnation))?;
@@ -177,8 +177,8 @@ impl Starts {
         for earlier in before.into_iter().flat_map(|before| before.visits) {
             let Some(open) = earlier.upgrade() else { continue };
             if is_new {
-                // This connection belongs to the previous process, which has ended or did not answer in time. No
-                // message of it may be accepted besides those of the new process.
+                // This connection belongs to the previous process, which has exited or did not respond in time. Its
+                // messages must not be accepted alongside those of the new process.
                 open.end();
             } else {
                 visits.push(earlier);
@@ -206,7 +206,7 @@ impl Starts {
     }
 }
 
-/// The warning for the operator about a refused caller. `None` unless it was refused because of its start.
+/// The operator warning about a rejected caller. `None` unless the caller was rejected because of a boot conflict.
 pub fn warning(caller: &PeerIdentity, refused: &Refused) -> Option<String> {
     let (node, boot, from) = (caller.identity.node_id, caller.identity.boot, caller.remote.ip());
     match refused {

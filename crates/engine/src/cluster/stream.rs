@@ -8,7 +8,7 @@ use h2::{RecvStream, SendStream};
 use super::handshake::Frame;
 use super::limits::HANDSHAKE_BYTES_MAX;
 
-/// Reason why a stream could not be used further.
+/// Reason why a stream is no longer usable.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StreamError {
     /// HTTP/2 or the connection failed.
@@ -17,18 +17,18 @@ pub(super) enum StreamError {
     /// The stream ended too early.
     #[error("unexpected end of stream")]
     Ended,
-    /// The peer does not answer pings.
+    /// The peer does not respond to pings.
     #[error("ping timed out")]
     Silent,
     /// The peer sent more than allowed.
     #[error("the data exceeds {0} bytes")]
     TooLarge(usize),
-    /// The peer sent data that are not a valid frame.
+    /// The peer sent data that is not a valid frame.
     #[error("invalid handshake frame")]
     BadFrame,
 }
 
-/// Waits until at least one byte may be sent, and returns how many may be.
+/// Waits until the stream has send capacity, and returns that capacity in bytes.
 ///
 /// # Cancel safety
 /// Cancel safe.
@@ -61,7 +61,7 @@ pub(super) async fn send_all(
     Ok(())
 }
 
-/// The next bytes of a stream; `None` at its end. Their space in the flow-control window is released at once.
+/// Returns the next bytes of a stream; `None` at its end. Their flow-control capacity is released immediately.
 pub(super) async fn next_chunk(body: &mut RecvStream) -> Result<Option<Bytes>, StreamError> {
     match body.data().await {
         None => Ok(None),

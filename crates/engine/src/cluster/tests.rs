@@ -1,5 +1,5 @@
-//! Tests with several nodes over loopback sockets. They do not sleep, but wait until the other side has reached the
-//! expected state, within [`support::PATIENCE`].
+//! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::PATIENCE`] for the
+//! other side to reach the expected state.
 
 mod hostile;
 mod links;

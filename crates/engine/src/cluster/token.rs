@@ -1,17 +1,18 @@
-//! The cluster token and the proofs made with it.
+//! The cluster token and the handshake proofs derived from it.
 //!
-//! A proof is an HMAC-SHA256 with the token as its key. It covers a label for the role, the nonce of the called node
-//! and all bytes exchanged. The labels of caller and called node differ, so that a node's own proof cannot be sent back
+//! A proof is an HMAC-SHA256 keyed with the token. It covers a role label, the nonce of the called node and all bytes
+//! exchanged. The caller and the called node use different labels, so that a node's own proof cannot be reflected back
 //! to it. Both sides use fresh nonces, so that recorded proofs cannot be replayed.
 //!
 //! # Two tokens
-//! While the token of a running cluster is replaced, nodes know the new and the old one: `new,old`. A node proves the
-//! first of its tokens. If that is refused, it tries the next one, and remembers for each address which one was accepted
-//! ([`Known`]). A called node accepts all of its tokens. So two nodes understand each other if they have any token in
-//! common, whatever the order in which nodes are restarted.
+//! During token rotation, nodes know both the new and the old token: `new,old`. A node authenticates with its first
+//! token. If that is rejected, it tries the next one, and remembers for each address which one was accepted
+//! ([`Known`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token in
+//! common, regardless of the order in which nodes are restarted.
 //!
-//! Older versions take `new,old` for one token, and a cluster may have such a token. So the whole text counts as a
-//! further token, which is tried last. The same holds for quotes around the text ([`crate::settings::Secret::forms`]).
+//! Older versions treat `new,old` as a single token, and a cluster may use such a token. The entire string therefore
+//! counts as an additional token, which is tried last. The same applies to quotes around the string
+//! ([`crate::settings::Secret::forms`]).
 
 use std::fmt;
 use std::sync::Arc;
@@ -27,29 +28,29 @@ use crate::tls::{Pair, Reread};
 
 /// Random number that one side uses for a single handshake.
 pub(super) type Nonce = [u8; 32];
-/// A proof.
+/// An HMAC that proves knowledge of the token.
 pub(super) type Proof = [u8; 32];
 
-/// Shortest token in a list. A text with a shorter part is one token.
+/// Minimum length of a token in a list. A string with a shorter part is treated as a single token.
 const PART_BYTES_MIN: usize = 8;
 
-/// Maximum number of tokens in a list. A text with more commas is one token.
+/// Maximum number of tokens in a list. A string with more parts is treated as a single token.
 const PARTS_MAX: usize = 4;
 
 /// The shared secrets of a cluster (RNACOS_CLUSTER_TOKEN), if there are any, and whether nodes use TLS (RNACOS_PEER_TLS).
 /// Never printed.
 #[derive(Clone, Default)]
 pub struct ClusterToken {
-    /// All that are accepted. The first one is proved first. Empty without a token.
+    /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
-    /// Number of secrets at the end that are only other forms of those before.
+    /// Number of trailing secrets that are only alternative forms of the preceding ones.
     other_forms: usize,
     tls: Option<Connector>,
     known: Known,
 }
 
 impl ClusterToken {
-    /// Creates a token, or several if the text is a list. An empty text means that there is none.
+    /// Creates a token, or several if the string is a list. An empty string means no token.
     pub fn new(token: &str) -> ClusterToken {
         let list = list(token);
         let is_list = list.is_some();
@@ -64,7 +65,7 @@ impl ClusterToken {
         }
     }
 
-    /// The token of a node according to the settings. `own` is the certificate of its gRPC port.
+    /// Creates a node's token from the settings. `own` is the certificate of its gRPC port.
     pub fn of_node(settings: &settings::Cluster, own: Option<Arc<Reread<Pair>>>) -> ClusterToken {
         let text = settings.token.as_ref().map(settings::Secret::expose);
         if text.is_some_and(is_unread_list) {
@@ -77,7 +78,7 @@ impl ClusterToken {
         ClusterToken::of(settings, tls.map(|tls| Connector::of_node(tls, own)))
     }
 
-    /// The token of a command according to the settings. Blocks on the disk.
+    /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
     pub fn of_command(settings: &settings::Cluster) -> ClusterToken {
         ClusterToken::of(settings, settings.peer_tls.as_ref().map(Connector::of_command))
     }
@@ -89,7 +90,7 @@ impl ClusterToken {
         ClusterToken { tls, ..new }.or_quoted(quoted)
     }
 
-    /// Adds the form in which earlier versions took a token in quotes.
+    /// Adds the form in which earlier versions read a quoted token.
     fn or_quoted(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
@@ -112,12 +113,12 @@ impl ClusterToken {
         !self.secrets.is_empty()
     }
 
-    /// Number of tokens. More than one while a token is being replaced.
+    /// Number of tokens. More than one during token rotation.
     pub fn count(&self) -> usize {
         self.secrets.len() - self.other_forms
     }
 
-    /// Returns whether this is the place of a token that is being replaced.
+    /// Returns whether the token at this index is being rotated out.
     pub(super) fn is_old(&self, place: usize) -> bool {
         (1..self.count()).contains(&place)
     }
@@ -127,12 +128,12 @@ impl ClusterToken {
         self.tls.as_ref()
     }
 
-    /// What was learned about the addresses of other nodes.
+    /// The dial hints for the addresses of other nodes.
     pub(super) fn known(&self) -> &Known {
         &self.known
     }
 
-    /// Places of the secrets in the order in which they are to be proved at this address. A token that is being replaced
+    /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
     /// never comes first: the node may have restarted with the new one since the last connection.
     pub(super) fn order(&self, address: &str) -> Vec<usize> {
         let accepted = self.known.of(address).secret;
@@ -151,8 +152,8 @@ impl ClusterToken {
         }
     }
 
-    /// A token whose proofs are only valid within one TLS session. This prevents a man in the middle from forwarding
-    /// them. Without a token, nothing changes.
+    /// Returns a token whose proofs are only valid within one TLS session, so that a man in the middle cannot relay
+    /// them. Has no effect without a token.
     pub(super) fn within(&self, channel: Option<&Binding>) -> ClusterToken {
         let Some(channel) = channel else {
             return self.clone();
@@ -167,7 +168,7 @@ impl ClusterToken {
         }
     }
 
-    /// Proof of the caller, made with the first secret.
+    /// Computes the caller's proof with the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
         mac(self.first(), CALLER, challenge, hello, &[])
             .finalize()
@@ -175,7 +176,7 @@ impl ClusterToken {
             .into()
     }
 
-    /// Checks the proof of a caller, each secret in constant time. Returns the place of the secret that it has proved.
+    /// Verifies a caller's proof against each secret in constant time. Returns the index of the matching secret.
     pub(super) fn proved_by_caller(&self, challenge: &Nonce, hello: &[u8], proof: &Proof) -> Option<usize> {
         let is_proved = |secret: &[u8]| {
             mac(secret, CALLER, challenge, hello, &[])
@@ -188,7 +189,7 @@ impl ClusterToken {
         self.secrets.iter().position(|secret| is_proved(secret))
     }
 
-    /// Proof of the called node, made with the first secret. `hello` contains the caller's nonce.
+    /// Computes the called node's proof with the first secret. `hello` contains the caller's nonce.
     pub(super) fn door_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
         mac(self.first(), DOOR, challenge, hello, answer)
             .finalize()
@@ -196,7 +197,8 @@ impl ClusterToken {
             .into()
     }
 
-    /// Checks the proof of a called node, in constant time. It must have used the same secret as the caller, the first.
+    /// Verifies the proof of a called node in constant time. That node must have used the same secret as the caller,
+    /// which is the first one.
     pub(super) fn is_door_proof(
         &self,
         challenge: &Nonce,
@@ -209,8 +211,8 @@ impl ClusterToken {
             .is_ok()
     }
 
-    /// Without a token the key is empty and the proof is worthless; then only the rule "same machine only" protects the
-    /// node. Both cases use the same code, so that this rule is in one place.
+    /// Without a token the key is empty and the proof provides no security; only the "same machine only" rule then
+    /// protects the node. Both cases share this code, so that the rule is enforced in one place.
     fn first(&self) -> &[u8] {
         self.secrets.first().map(|secret| &**secret).unwrap_or_default()
     }
@@ -221,7 +223,7 @@ fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8])
         Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);
     mac.update(challenge);
-    // The lengths come first, so that different combinations never give the same bytes.
+    // The lengths come first, so that different inputs never produce the same bytes.
     mac.update(&(hello.len() as u64).to_be_bytes());
     mac.update(hello);
     mac.update(&(answer.len() as u64).to_be_bytes());
@@ -250,7 +252,7 @@ pub(super) fn fresh_nonce() -> Nonce {
     nonce
 }
 
-/// The tokens in a list; `None` if the text is a single token.
+/// Splits a list of tokens; `None` if the string is a single token.
 fn list(text: &str) -> Option<Vec<&str>> {
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.collect();
@@ -259,7 +261,7 @@ fn list(text: &str) -> Option<Vec<&str>> {
     is_list.then_some(parts)
 }
 
-/// True for a single token that was perhaps meant as a list.
+/// Returns true for a single token that may have been intended as a list.
 fn is_unread_list(text: &str) -> bool {
     text.contains(',') && list(text).is_none()
 }

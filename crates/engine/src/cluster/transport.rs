@@ -27,7 +27,7 @@ use crate::shutdown::Shutdown;
 pub struct Transport(Arc<TransportState>);
 
 struct TransportState {
-    /// Of kind `Member`, with the cluster id.
+    /// Credentials of kind `Member`, including the cluster ID.
     credentials: Credentials,
     service: Arc<dyn PeerService>,
     routes: ArcSwap<Routes>,
@@ -35,25 +35,25 @@ struct TransportState {
     change: Mutex<()>,
     /// Number of messages to unknown nodes.
     unknown: AtomicU64,
-    /// The links that follow the membership, once they exist. Weak, because they hold this transport.
+    /// The links that track the membership, once they exist. Weak, because they own this transport.
     links: OnceLock<Weak<Hub>>,
     shutdown: Shutdown,
 }
 
-/// The known nodes. Replaced as a whole, so that sending needs no lock.
+/// The known nodes. Replaced atomically, so that sending needs no lock.
 #[derive(Clone, Default)]
 struct Routes {
-    /// The members, without this node.
+    /// The members, excluding this node.
     members: BTreeMap<NodeId, Arc<Peer>>,
     /// Nodes of this cluster that have connected but are not in the known membership, or not with this incarnation.
-    /// They must get answers: a new member may not know its leader yet, and the other way round.
+    /// They must get responses: a new member may not know its leader yet, and vice versa.
     guests: BTreeMap<NodeId, Guest>,
 }
 
 #[derive(Clone)]
 struct Guest {
     peer: Arc<Peer>,
-    /// Number of its connections to this node.
+    /// Number of the guest's connections to this node.
     visits: usize,
     seen: Instant,
 }
@@ -80,7 +80,7 @@ impl Transport {
     }
 
     /// Queues a message without blocking. If it cannot be accepted it is dropped, and [`PeerService::unreachable`] is
-    /// called soon after. Order is kept within a lane.
+    /// called soon after. Order is preserved within a lane.
     pub fn send(&self, to: NodeId, message: Message) {
         let routes = self.0.routes.load();
         let Some(peer) = routes.peer(to) else {
@@ -121,11 +121,11 @@ impl Transport {
         self.update_links();
     }
 
-    /// Makes the links follow the members. To be called once.
+    /// Subscribes the links to membership changes. Must be called only once.
     pub(super) fn attach(&self, links: &Arc<Hub>) {
         let first = self.0.links.set(Arc::downgrade(links));
         assert!(first.is_ok(), "a transport has one set of links");
-        // Reports members that were set before. Those set from here on are reported by `set_members`.
+        // Report the members that were already set. `set_members` reports later changes.
         self.update_links();
     }
 
@@ -135,12 +135,12 @@ impl Transport {
         }
     }
 
-    /// This node.
+    /// The ID of this node.
     pub(super) fn own_id(&self) -> NodeId {
         self.0.credentials.identity.node_id
     }
 
-    /// The member with this id, if it is known.
+    /// The member with this ID, if known.
     pub(super) fn member(&self, id: NodeId) -> Option<Arc<Peer>> {
         self.0.routes.load().members.get(&id).cloned()
     }
@@ -162,7 +162,7 @@ impl Transport {
         client.call(call, within).await
     }
 
-    /// State of all peers: first members, then guests, each by id.
+    /// State of all peers: members first, then guests, each ordered by ID.
     pub fn peers(&self) -> Vec<PeerView> {
         let routes = self.0.routes.load();
         let guests = routes.guests.values().map(|guest| &guest.peer);
@@ -179,7 +179,7 @@ impl Transport {
         self.0.unknown.load(Ordering::Relaxed)
     }
 
-    /// A node of this cluster has authenticated on a connection to this node.
+    /// Called when a node of this cluster has authenticated on a connection to this node.
     pub(super) fn arrived(&self, caller: &PeerIdentity, arrival: Arrival) {
         let Identity {
             node_id: id,
@@ -191,9 +191,9 @@ impl Transport {
             if let Some(member) = routes.members.get(&id)
                 && member.incarnation() == incarnation
             {
-                // The address given by the node itself takes precedence over the one in the membership, which may be
-                // outdated. When a majority has moved, the membership cannot be changed until some of them have found
-                // each other in this way.
+                // The address that the node itself advertises takes precedence over the one in the membership, which
+                // may be outdated. After a majority has moved, the membership cannot be changed until some of those
+                // nodes have found each other in this way.
                 member.readdress(address);
                 member.note_arrival(arrival);
                 member.called();
@@ -228,7 +228,7 @@ impl Transport {
         });
     }
 
-    /// A connection of this node has closed.
+    /// Called when an incoming connection from `caller` has closed.
     pub(super) fn departed(&self, caller: &PeerIdentity) {
         let id = caller.identity.node_id;
         let has_guest = self.0.routes.load().guests.contains_key(&id);
@@ -275,8 +275,8 @@ impl Transport {
 }
 
 impl Routes {
-    /// The member, or the guest with the same id if the member cannot be reached. After a node was removed and added
-    /// again, a member that lags behind only knows the earlier incarnation, but must be able to answer the new one.
+    /// The member, or the guest with the same ID if the member is unreachable. After a node was removed and added
+    /// again, a lagging member only knows the earlier incarnation, but must be able to respond to the new one.
     fn peer(&self, id: NodeId) -> Option<&Peer> {
         let guest = self.guests.get(&id).map(|guest| &*guest.peer);
         match self.members.get(&id) {
@@ -318,8 +318,8 @@ fn push(peer: &Peer, message: Message) {
     peer.push(message, weight);
 }
 
-/// Splits forwarded proposals that would not fit into one frame, or would delay others, into several messages of the
-/// same meaning.
+/// Splits forwarded proposals that would not fit into one frame, or would delay other messages, into several equivalent
+/// messages.
 fn split_forward(message: Message) -> Vec<Message> {
     let Message { sender, term, body } = message;
     let Body::Forward(proposals) = body else {

@@ -1,5 +1,5 @@
-//! The thread that owns the state machine. It applies committed ranges and reports their outcomes, installs and makes
-//! snapshots, and syncs the state before the log is cut.
+//! The thread that owns the state machine. It applies committed ranges and reports their outcomes, installs and creates
+//! snapshots, and syncs the state before the log is compacted.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use super::node::{NodeEvent, panicked, send_event};
 use domain::model::OperationId;
 use domain::state::{self, ApplyFault, State};
 
-/// Maximum number of waiting ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least
-/// 64 bytes each, so the queue cannot fill up.
+/// Maximum number of queued ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least 64
+/// bytes each, so the queue cannot fill up.
 const WORK_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
-/// A task of the applier.
+/// A task for the applier.
 #[derive(Debug)]
 pub(super) enum Work {
     Apply(Vec<Entry>),
@@ -28,14 +28,14 @@ pub(super) enum Work {
     Compact,
 }
 
-/// The loop's handle of the applier thread.
+/// The node loop's handle to the applier thread.
 #[derive(Debug)]
 pub(super) struct Applier {
     work: Option<mpsc::Sender<Work>>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the applier thread needs.
+/// Dependencies of the applier thread.
 pub(super) struct Parts {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
@@ -43,7 +43,7 @@ pub(super) struct Parts {
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
-    /// Number of applied bytes after which the state is synced and the log may be cut.
+    /// Number of applied bytes after which the state is synced and the log may be compacted.
     pub(super) compact_every_bytes: usize,
     /// Called with all changes in log order. It runs on the applier thread, so it must not block.
     pub(super) on_change: Box<dyn FnMut(Vec<state::Event>) + Send>,
@@ -84,7 +84,7 @@ impl Applier {
         // A closed queue means that the applier has failed, which it has already reported to the loop.
     }
 
-    /// Waits until the thread has finished its queue and ended.
+    /// Waits until the thread has drained its queue and exited.
     pub(super) fn stop(mut self) {
         self.work = None;
         if let Some(thread) = self.thread.take()
@@ -98,22 +98,22 @@ impl Applier {
 struct Worker {
     parts: Parts,
     bytes_since_compaction: usize,
-    /// Index up to which the loop was last told that the log may be cut.
+    /// The last compaction index that was reported to the node loop.
     compacted: Index,
     /// True while a thread syncs the state for a compaction. A second one would only wait for the first.
     syncing: Arc<AtomicBool>,
-    /// True while a thread makes a snapshot. A second one would only slow down the first.
+    /// True while a thread creates a snapshot. A second one would only slow down the first.
     snapshotting: Arc<AtomicBool>,
 }
 
 impl Worker {
-    /// Reports a panic (a failed assertion of the state machine) like any other failure. Without that, a leader whose
-    /// applier has died would go on committing writes, and never answer them.
+    /// Reports a panic (a failed assertion in the state machine) like any other failure. Otherwise a leader whose
+    /// applier has died would keep committing writes and never respond to them.
     fn run_guarded(self, queue: mpsc::Receiver<Work>) {
         let events = self.parts.events.clone();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run(queue))) {
             let reason = panicked("the state machine", &*panic);
-            // The send fails if the loop has ended; then the node is stopping anyway.
+            // The send fails if the loop has exited, in which case the node is stopping anyway.
             drop(events.blocking_send(NodeEvent::Failed(reason)));
         }
     }
@@ -129,7 +129,7 @@ impl Worker {
                 return;
             }
         }
-        // Syncing before a planned stop saves the next start from applying entries again. If it fails, nothing is
+        // Syncing before a graceful shutdown saves the next start from applying entries again. If it fails, nothing is
         // lost: the log still has them.
         if let Err(error) = self.parts.state.sync() {
             tracing::error!(
@@ -164,7 +164,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The log of a damaged state is not cut, because it may be able to rebuild that state.
+    /// The log of a corrupt state is not compacted, because it may be able to rebuild that state.
     fn is_damaged(&self) -> bool {
         self.parts.state.tables().verifier().is_state_damaged()
     }
@@ -186,10 +186,10 @@ impl Worker {
         if !batch.events.is_empty() {
             (self.parts.on_change)(batch.events);
         }
-        // This comes before the answers to writers, so that a writer that reads after its answer sees its write.
+        // This must precede the responses to writers, so that a writer can read its own write.
         self.parts.applied.send_replace(last.index());
-        // The loop answers the writers, since it runs among their tasks and can wake them without system calls. This
-        // thread would need one for each answer, to wake a sleeping worker thread.
+        // The loop responds to the writers, since it runs among their tasks and can wake them without system calls.
+        // This thread would need one system call per response, to wake a sleeping worker thread.
         self.send_event(NodeEvent::Applied {
             index: last.index(),
             outcomes,
@@ -201,8 +201,9 @@ impl Worker {
         Ok(())
     }
 
-    /// Lets the log be cut up to what the state has stored durably. Under load that point advances without help,
-    /// since rows are stored in large amounts. Only if it has not advanced for long is the state synced for this purpose.
+    /// Allows log compaction up to the index that the state has stored durably. Under load that index advances on its
+    /// own, since rows are stored in large batches. The state is synced explicitly only if the index has not advanced
+    /// for a long time.
     fn compact(&mut self) {
         let durable = self.parts.state.tables().durable().id.index;
         if durable > self.compacted {
@@ -213,7 +214,7 @@ impl Worker {
         }
     }
 
-    /// Syncs the tables on another thread, while applying goes on, and then lets the log be cut.
+    /// Syncs the tables on another thread while applying continues, and then allows log compaction.
     fn sync_for_compaction(&mut self) {
         if self.syncing.swap(true, Ordering::AcqRel) {
             return;
@@ -227,7 +228,7 @@ impl Worker {
             .spawn(move || {
                 let event = match tables.sync() {
                     Ok(synced) => NodeEvent::Compact(synced.id.index),
-                    // The log stays uncut for lack of disk space, which `storage` reports.
+                    // The log is not compacted because of low disk space, which `storage` reports.
                     Err(StorageError::NoRoom(_)) => {
                         syncing.store(false, Ordering::Release);
                         return;
@@ -235,7 +236,7 @@ impl Worker {
                     Err(error) => NodeEvent::Failed(format!("failed to sync the state: {error}")),
                 };
                 syncing.store(false, Ordering::Release);
-                // The send fails if the loop has ended; then the log is not cut any more.
+                // The send fails if the loop has exited, in which case no compaction is needed.
                 drop(events.blocking_send(event));
             });
         if let Err(error) = spawned {
@@ -263,8 +264,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Installs the snapshot as soon as it fits on the volume. The applier has nothing else to do before. Returns `None`
-    /// if the node stops first.
+    /// Installs the snapshot as soon as it fits on the volume. The applier has nothing else to do until then. Returns
+    /// `None` if the node stops first.
     fn install_with_room(&mut self, meta: &SnapshotMeta) -> Result<Option<Vec<state::Event>>, String> {
         let mut is_logged = false;
         while !self.parts.events.is_closed() {
@@ -282,10 +283,10 @@ impl Worker {
         Ok(None)
     }
 
-    /// Writes a snapshot of the present state on another thread.
+    /// Writes a snapshot of the current state on another thread.
     ///
-    /// The core repeats its request after some seconds, but a large state takes longer. Repeated requests are ignored
-    /// until the first one is answered.
+    /// The core repeats its request after a few seconds, but a large state takes longer. Repeated requests are ignored
+    /// until the first one has completed.
     fn make_snapshot(&mut self) {
         if self.snapshotting.swap(true, Ordering::AcqRel) {
             return;
@@ -308,7 +309,7 @@ impl Worker {
                         None
                     }
                 };
-                // This comes before the report, since the core may request the next snapshot at once.
+                // This must precede the report, since the core may request the next snapshot immediately.
                 snapshotting.store(false, Ordering::Release);
                 drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
             });
@@ -327,11 +328,11 @@ impl Worker {
     }
 }
 
-/// Part of `compact_every_bytes` after which the log may be cut again.
+/// Number of times per `compact_every_bytes` that the log may be compacted.
 const LOOKS: usize = 8;
 
-/// Interval at which a full volume is checked again for the space that an install needs.
+/// Interval at which a full volume is polled for the free space that a snapshot install needs.
 const ROOM_POLL: Duration = Duration::from_millis(500);
 
-/// Number of entries after which no further ranges are added to a batch.
+/// Number of entries after which no more ranges are added to a batch.
 const APPLY_ENTRIES_MAX: usize = 4_096;

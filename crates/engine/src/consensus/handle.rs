@@ -14,33 +14,33 @@ use domain::model::OperationId;
 use domain::seeded::{self, Bug};
 use domain::state::{Author, Command, Outcome};
 
-/// Maximum number of proposals, reads and control requests that wait for the loop. Further ones are refused.
+/// Maximum number of proposals, reads and control requests queued for the loop. Additional ones are rejected.
 pub(crate) const REQUESTS_MAX: usize = 65_536;
 
-/// Time that a reader waits for the answer to its first ReadIndex round before it asks again under a new id. If the
-/// leader that was asked dies, the round is lost without any notice (Raft thesis §6.4). Each further round gets twice
-/// the time, because on a busy machine the answer may only be slow.
+/// Timeout of a reader's first ReadIndex round, after which it retries under a new ID. If the queried leader dies, the
+/// round is lost silently (Raft thesis §6.4). The timeout doubles with each round, because on a busy machine the
+/// response may just be slow.
 const READ_ROUND: std::time::Duration = std::time::Duration::from_millis(400);
 
-/// Why a write failed, or that its outcome is unknown.
+/// Error of a write that failed or whose outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// No leader was found before the deadline. Nothing was written; retrying is safe.
     #[error("no leader is known: nothing was written, try again")]
     NoLeader,
-    /// Too many operations wait. Nothing was written; retrying later is safe.
+    /// Too many operations are pending. Nothing was written; retrying later is safe.
     #[error("the cluster is overloaded: nothing was written, try again later")]
     Overloaded,
     /// Disk space is low. Nothing was written.
     #[error("disk space is low: nothing was written; free space on the data volume")]
     LowOnSpace,
-    /// The command is larger than an entry may be. Nothing was written.
+    /// The command exceeds the maximum entry size. Nothing was written.
     #[error("the write exceeds the size limit")]
     TooLarge,
-    /// The node is stopping. Nothing was written; another node can take the write.
+    /// The node is stopping. Nothing was written; the write can be retried on another node.
     #[error("the node is stopping: nothing was written, try another node")]
     Stopping,
-    /// The log failed (disk). Nothing was written by this attempt.
+    /// The log failed with a disk error. Nothing was written by this attempt.
     #[error("the raft log of this node has failed ({0}): writes are rejected")]
     Failed(String),
     /// The write may or may not have happened.
@@ -48,10 +48,10 @@ pub enum ProposeError {
     Unknown,
 }
 
-/// Why a linearizable read was not possible. Retrying is always safe.
+/// Error of a linearizable read. Retrying is always safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// No leader confirmed by a quorum answered before the deadline.
+    /// No leader confirmed by a quorum responded before the deadline.
     #[error("timed out waiting for a leader with a quorum")]
     NoLeader,
     /// A leader is known, but this node had not applied the necessary entries before the deadline.
@@ -84,7 +84,7 @@ pub(crate) enum Request {
     Compact,
 }
 
-/// Handle of the node loop. Cloning it is cheap.
+/// Handle to the node loop. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
     pub(crate) shared: Arc<Shared>,
@@ -94,22 +94,22 @@ pub struct Handle {
 pub(crate) struct Shared {
     pub(crate) requests: mpsc::Sender<Request>,
     pub(crate) pending: Arc<Pending>,
-    /// Id of the newest reader. The first one follows [`super::pending::first_id`].
+    /// ID of the newest reader. The first one follows [`super::pending::first_id`].
     pub(crate) reads: AtomicU64,
-    /// Session of this boot. Operation ids are made from it.
+    /// Session of this boot, from which operation IDs are derived.
     pub(crate) session: OperationId,
     pub(crate) status: watch::Receiver<Arc<NodeStatus>>,
     /// Highest index that the local state has applied.
     pub(crate) applied: watch::Receiver<Index>,
-    /// True once the session of this boot is applied. Nothing else may be proposed before, because the state would
-    /// not accept its operation id.
+    /// True once the session of this boot is applied. Nothing else may be proposed until then, because the state would
+    /// not accept its operation ID.
     pub(crate) session_open: watch::Receiver<bool>,
     pub(crate) gauges: Gauges,
 }
 
 impl Handle {
-    /// Replicates the command, and returns its outcome once the local state has applied it. So a read on this node
-    /// that begins after `Ok` sees the write.
+    /// Replicates the command, and returns its outcome once the local state has applied it. A read on this node that
+    /// begins after `Ok` therefore sees the write.
     ///
     /// # Errors
     /// [`ProposeError::Unknown`] means that the write may have happened. All other errors mean that nothing was
@@ -124,7 +124,7 @@ impl Handle {
     /// Like [`Handle::propose`], and records the author in the log. Authors need [`domain::state::ACCESS_LEVEL`].
     ///
     /// # Errors
-    /// The same as those of [`Handle::propose`].
+    /// Same as [`Handle::propose`].
     pub async fn propose_by(
         &self,
         author: Option<Author>,
@@ -138,7 +138,7 @@ impl Handle {
     /// Like [`Handle::propose_by`], with an [access revision](domain::state::Envelope::access_revision).
     ///
     /// # Errors
-    /// The same as those of [`Handle::propose`].
+    /// Same as [`Handle::propose`].
     pub async fn propose_checked(
         &self,
         author: Option<&Author>,
@@ -173,7 +173,7 @@ impl Handle {
         answer.unwrap_or(Err(ProposeError::Unknown))
     }
 
-    /// For dry runs: refuses a command that is too large, or for which this node has no room.
+    /// For dry runs: rejects a command that is too large, or for which this node has too little disk space.
     ///
     /// # Errors
     /// [`ProposeError::TooLarge`] or [`ProposeError::LowOnSpace`].
@@ -207,7 +207,7 @@ impl Handle {
                 }
                 Ok(Err(ReadRound::Failed(error))) => return Err(error),
                 Ok(Err(ReadRound::Again)) => {
-                    // No leader is known. Wait for a change of status instead of asking in a busy loop.
+                    // No leader is known. Wait for a status change instead of retrying in a busy loop.
                     let mut status = self.shared.status.clone();
                     status.mark_unchanged();
                     drop(tokio::time::timeout_at(round_ends, status.changed()).await);
@@ -233,8 +233,8 @@ impl Handle {
         }
     }
 
-    /// Error of a read that passed its deadline. The leader of a cluster with one voter needs no answer from others,
-    /// so only its own work can have been late.
+    /// Returns the error for a read that missed its deadline. The leader of a single-voter cluster needs no response
+    /// from other nodes, so only its own work can have been late.
     fn why_late(&self) -> ReadError {
         let status = self.status();
         match status.leads() && status.raft.configuration.voters.len() == 1 {
@@ -243,11 +243,11 @@ impl Handle {
         }
     }
 
-    /// Asks the core for a membership change. `Ok` contains the id of the entry with the new membership. This leader
-    /// already uses that membership, though the entry is not committed yet.
+    /// Requests a membership change from the core. `Ok` contains the ID of the entry with the new membership. This
+    /// leader already uses that membership, though the entry is not committed yet.
     ///
     /// # Errors
-    /// The refusal of the core, or `NoLeader` if the node is stopping.
+    /// The core's rejection, or `NoLeader` if the node is stopping.
     pub async fn change(&self, change: Change) -> Result<EntryId, Refusal> {
         let (answer, outcome) = oneshot::channel();
         if self
@@ -265,8 +265,8 @@ impl Handle {
     /// Transfers leadership to `to`, or to the most suitable member. Returns once this node is no longer the leader.
     ///
     /// # Errors
-    /// The refusal of the core; `NotLeader` or `NoLeader` if this node does not lead; `Transferring` if it still
-    /// leads at the deadline.
+    /// The core's rejection; `NotLeader` or `NoLeader` if this node is not the leader; `Transferring` if it is still
+    /// the leader at the deadline.
     pub async fn transfer(&self, to: Option<NodeId>, deadline: Instant) -> Result<(), Refusal> {
         let mut status = self.shared.status.clone();
         let now = self.status();
@@ -292,9 +292,10 @@ impl Handle {
         }
     }
 
-    /// Lets this node store its state and cut its log, which otherwise only happens after many writes. Does not wait.
+    /// Makes this node persist its state and compact its log, which otherwise only happens after many writes. Does not
+    /// wait for completion.
     pub async fn compact(&self) {
-        // The send fails if the loop has ended; then the log is not cut any more.
+        // The send fails if the loop has exited, in which case no compaction is needed.
         drop(self.shared.requests.send(Request::Compact).await);
     }
 
@@ -313,12 +314,12 @@ impl Handle {
         *self.shared.applied.borrow()
     }
 
-    /// Number and bytes of the operations that are not applied yet.
+    /// Count and total size in bytes of the operations that are not applied yet.
     pub fn load(&self) -> (usize, usize) {
         self.shared.pending.load()
     }
 
-    /// True if three quarters of the room for operations in flight are in use.
+    /// True if three quarters of the capacity for in-flight operations is in use.
     pub fn is_nearly_full(&self) -> bool {
         let (operations, bytes) = self.load();
         operations >= super::pending::OPERATIONS_MAX / 4 * 3
@@ -346,7 +347,7 @@ impl Handle {
                 Ok(Err(_closed)) => Err(self.closed_reason()),
                 Err(_late) => Err(self.closed_reason()),
             },
-            // The session cannot be opened before there is room. Waiting would not help.
+            // The session cannot be opened until there is free disk space, so fail instead of waiting.
             Ok(_) = status.wait_for(|status| status.is_full()) => Err(ProposeError::LowOnSpace),
         }
     }
@@ -380,7 +381,7 @@ enum ReadRound {
     Failed(ReadError),
 }
 
-/// Removes an operation from the pending ones if its writer stops waiting.
+/// Guard that removes a pending operation if its writer stops waiting.
 struct Abandon<'a> {
     pending: &'a Pending,
     ticket: Option<Ticket>,

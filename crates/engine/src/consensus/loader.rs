@@ -1,4 +1,4 @@
-//! The thread that reads old log entries and pieces of snapshots from the disk for the core.
+//! The thread that reads old log entries and snapshot chunks from disk for the core.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;
@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::node::{NodeEvent, panicked};
 
-/// Maximum number of waiting loads. The core requests at most a few per member, so the queue cannot fill up.
+/// Maximum number of queued loads. The core requests at most a few per member, so the queue cannot fill up.
 const LOADS_MAX: usize = 4_096;
 
 #[derive(Debug)]

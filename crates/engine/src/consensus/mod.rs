@@ -1,10 +1,10 @@
 //! Runs the raft core. One task owns the core (`node`); one thread each owns the state machine (`applier`) and the
 //! log (in `storage`); another thread reads old entries from the disk (`loader`).
 //!
-//! A leader gathers writes into rounds (`rounds`). A write that arrives when no others are under way is proposed at
-//! once.
+//! A leader batches writes into rounds (`rounds`). A write that arrives when no others are in flight is proposed
+//! immediately.
 //!
-//! For this module a command is bytes with an operation id. Only `state` knows what a command means.
+//! To this module a command is opaque bytes with an operation ID. Only `state` interprets commands.
 
 mod applier;
 mod handle;

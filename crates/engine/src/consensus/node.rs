@@ -1,14 +1,14 @@
 //! The loop that owns the raft core.
 //!
-//! In each turn the loop waits for one input, takes further queued inputs up to a limit, and passes all of them to the
-//! core. Then it carries out the effects that the core returns:
-//! - It first sends the messages that depend on no write, so that peers and the local disk work at the same time.
-//! - It gives new entries to the log writer, and committed ones to the applier.
-//! - It asks the loader for what the core needs from the disk: old log entries and pieces of snapshots.
+//! In each iteration the loop waits for one input, takes more queued inputs up to a limit, and passes all of them to
+//! the core. Then it executes the effects that the core returns:
+//! - It first sends the messages that do not depend on a write, so that peers and the local disk work in parallel.
+//! - It passes new entries to the log writer, and committed ones to the applier.
+//! - It requests from the loader the data that the core needs from disk: old log entries and snapshot chunks.
 //!
-//! An acknowledgement or a vote must not leave before the write that it depends on is synced. Otherwise a crash could
+//! An acknowledgement or a vote must not be sent before the write that it depends on is synced. Otherwise a crash could
 //! undo the vote, or lose an entry that the leader counts as stored. The core therefore attaches these messages to the
-//! write (`Persist::then_send`). The thread of the log writer sends them after the sync; the loop never does.
+//! write (`Persist::then_send`). The log writer thread sends them after the sync; the loop never does.
 
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
@@ -39,23 +39,23 @@ use domain::model::OperationId;
 use domain::seeded;
 use domain::state::{self, Command, Outcome, State};
 
-/// Maximum number of inputs taken from each queue in one turn, so that a flood of one kind cannot delay ticks.
+/// Maximum number of inputs taken from each queue per iteration, so that a flood of one kind cannot delay ticks.
 const TURN_MAX: usize = 1_024;
 
-/// Maximum number of waiting reports from the disk threads. When the queue is full these threads wait; the loop never
+/// Maximum number of queued events from the disk threads. When the queue is full these threads block; the loop never
 /// does.
 const EVENTS_MAX: usize = 65_536;
 
-/// Smallest id of control requests. All ids of attempts lie below it.
+/// Smallest ID of a control request. All attempt IDs are below it.
 const CONTROL_IDS: u64 = 1 << 63;
 
-/// Ticks between two searches for operations that need another attempt (100 ms).
+/// Ticks between scans for operations that need a retry (100 ms).
 const RETRY_TICKS: u64 = 5;
 
-/// Ticks between two updates of how much log the core may keep for members that still need it (1 s).
+/// Ticks between updates of how much log the core may retain for members that still need it (1 s).
 const ROOM_TICKS: u64 = 50;
 
-/// Reports to the loop from the threads around it.
+/// Events that the worker threads report to the loop.
 #[derive(Debug)]
 pub(super) enum NodeEvent {
     Persisted(Token),
@@ -72,7 +72,7 @@ pub(super) enum NodeEvent {
     },
     SnapshotMade(Option<SnapshotMeta>),
     Installed(SnapshotMeta),
-    /// A snapshot from the leader was refused.
+    /// A snapshot from the leader was rejected.
     SnapshotRefused {
         meta: SnapshotMeta,
         reason: SnapshotRefusal,
@@ -81,15 +81,15 @@ pub(super) enum NodeEvent {
     Failed(String),
 }
 
-/// What a node is started with.
+/// Arguments for starting a node.
 pub struct NodeParts {
     /// Settings of the core.
     pub config: raft::Config,
-    /// Id, incarnation and boot of this node.
+    /// ID, incarnation and boot of this node.
     pub identity: Identity,
-    /// What the core needs of the data on the disk.
+    /// The core's state as recovered from disk.
     pub recovered: raft::Recovered,
-    /// Seed of the election timeouts.
+    /// Random seed for the election timeouts.
     pub seed: u64,
     /// Reads the log.
     pub reader: LogReader,
@@ -101,11 +101,12 @@ pub struct NodeParts {
     pub state: State,
     /// The network.
     pub transport: Arc<dyn Transport>,
-    /// Number of applied bytes after which the state is synced, and the log cut to what the core still needs.
+    /// Number of applied bytes after which the state is synced, and the log is compacted to the entries that the core
+    /// still needs.
     pub compact_every_bytes: usize,
     /// Called with all changes of the state in log order. It runs on the applier thread, so it must not block.
     pub on_change: Box<dyn FnMut(Vec<state::Event>) + Send>,
-    /// Stops this node. It must begin only after everything that still wants to write has ended.
+    /// Stops this node. Shutdown must begin only after all tasks that may still write have finished.
     pub shutdown: Shutdown,
 }
 
@@ -133,12 +134,12 @@ pub struct Node {
     /// This must be declared after `events`. Fields are dropped in order, and dropping this one waits for the log
     /// thread, which may itself wait for space in the `events` queue.
     log: WriterHandle,
-    /// Number of writes given to the log writer since the start.
+    /// Number of writes submitted to the log writer since the start.
     submitted: Arc<AtomicU64>,
     reads: HashMap<ReadId, oneshot::Sender<Result<Index, Refusal>>>,
     control: HashMap<ProposalId, Control>,
     next_control: u64,
-    /// Ticks since the start. Retries are timed by them.
+    /// Ticks since the start, used to schedule retries.
     tick: u64,
     ticks: Ticks,
     /// When the status was last updated, and whether nothing has happened since.
@@ -146,9 +147,9 @@ pub struct Node {
     is_published: bool,
     /// Term, role and leader at the last change.
     role: RoleChange,
-    /// Writes of this node that wait to be proposed to the core.
+    /// Local writes that are waiting to be proposed to the core.
     proposals: Vec<Proposal>,
-    /// Messages with forwarded writes of other nodes that wait to be passed to the core.
+    /// Messages with writes forwarded by other nodes that are waiting to be passed to the core.
     forwards: Vec<Message>,
     /// Decides how long `proposals` and `forwards` wait.
     rounds: Rounds,
@@ -157,7 +158,7 @@ pub struct Node {
     space: Space,
     failure: Option<String>,
     counts: Counts,
-    /// Damaged snapshot that was logged last.
+    /// The corrupt snapshot that was logged most recently.
     refused_snapshot: Option<SnapshotMeta>,
     shutdown: Shutdown,
 }
@@ -176,7 +177,7 @@ enum Control {
 }
 
 impl Control {
-    /// True if the caller no longer waits for the answer.
+    /// True if the caller is no longer waiting for the response.
     fn is_closed(&self) -> bool {
         match self {
             Control::Change(answer) => answer.is_closed(),
@@ -186,10 +187,10 @@ impl Control {
 }
 
 impl Node {
-    /// Starts the threads and creates the loop. Nothing is proposed or answered until [`Node::run`] is called.
+    /// Starts the threads and creates the loop. No request is processed until [`Node::run`] is called.
     ///
     /// # Errors
-    /// The core refuses its settings, or a thread could not be started.
+    /// The core rejects its settings, or a thread could not be started.
     pub fn start(parts: NodeParts) -> anyhow::Result<(Node, Handle, Inbox)> {
         let NodeParts {
             mut config,
@@ -313,8 +314,8 @@ impl Node {
         self.log.metrics()
     }
 
-    /// Runs the loop until a shutdown begins or the node fails. Then it answers all waiting callers and joins the
-    /// threads. The last status contains the reason of a failure.
+    /// Runs the loop until shutdown begins or the node fails, then responds to all waiting callers and joins the
+    /// threads. The final status contains the reason for a failure.
     pub async fn run(mut self) {
         let stop = self.shutdown.begun();
         tokio::pin!(stop);
@@ -337,12 +338,12 @@ impl Node {
                 Some(request) = self.requests.recv() => turn.requests.push(request),
             }
             if turn.is_shared() {
-                // Requests and messages often arrive many at once. Tasks that are ready run first and add theirs to
-                // this turn, so that all share one write and one message per peer.
+                // Requests and messages often arrive in bursts. Let ready tasks run first and add their inputs to this
+                // iteration, so that all share one write and one message per peer.
                 tokio::task::yield_now().await;
             }
-            // After a failed assertion the core cannot be trusted. The loop must not go on as if the node were
-            // healthy: it answers all waiting callers, and the server stops.
+            // After a failed assertion the core cannot be trusted. The loop must not continue as if the node were
+            // healthy: it responds to all waiting callers, and the server stops.
             let work = AssertUnwindSafe(|| self.take_turn(&mut turn));
             if let Err(panic) = catch_unwind(work) {
                 self.fail(panicked("the raft core", &*panic));
@@ -381,7 +382,7 @@ impl Node {
         }
     }
 
-    /// Holds back ticks if there is nothing to do. The status is updated before, because this may last for a while.
+    /// Defers ticks while the node is idle. The status is updated first, because the idle period may be long.
     fn rest(&mut self) {
         let has_callers = !self.reads.is_empty() || !self.control.is_empty() || self.rounds.next().is_some();
         let mut spare = if has_callers { 0 } else { self.raft.spare_ticks() };
@@ -395,8 +396,8 @@ impl Node {
         self.ticks.hold_back(spare);
     }
 
-    /// Limits the log that the core keeps for members that still need it to a third of the available space. That is
-    /// half of what stays free beside it.
+    /// Limits the log that the core retains for members that still need it to a third of the available space, which is
+    /// half of the space that then remains free.
     fn limit_kept_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
@@ -405,7 +406,7 @@ impl Node {
         }
     }
 
-    /// Takes what else is waiting, up to a limit, so that one turn handles all of it.
+    /// Takes the remaining queued inputs, up to a limit, so that one iteration handles all of them.
     fn drain(&mut self, turn: &mut Turn) {
         while turn.events.len() < TURN_MAX
             && let Ok(event) = self.events.try_recv()
@@ -466,10 +467,10 @@ impl Node {
         }
     }
 
-    /// True if the gathered writes are to be passed to the core.
+    /// True if the batched writes should be passed to the core now.
     fn is_round_due(&mut self) -> bool {
-        // Only a leader has peers. Followers forward at once. On a lone node, writes that arrive during a sync share
-        // the next one anyway.
+        // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during a sync
+        // share the next one anyway.
         if self.status.borrow().raft.peers.is_empty() {
             self.rounds = Rounds::default();
             return true;
@@ -518,7 +519,7 @@ impl Node {
         }
     }
 
-    /// Logs each refused snapshot only once, since the leader sends it again until it arrives undamaged.
+    /// Logs each rejected snapshot only once, since the leader resends it until it arrives intact.
     fn refuse_snapshot(&mut self, meta: &SnapshotMeta, reason: SnapshotRefusal) {
         let is_news = self.refused_snapshot.as_ref() != Some(meta);
         if is_news {
@@ -587,8 +588,8 @@ impl Node {
         id
     }
 
-    /// Begins another attempt for operations whose attempts failed, if a leader is known. Thanks to the operation id
-    /// each is applied only once.
+    /// Retries operations whose attempts failed, if a leader is known. The operation ID ensures that each is applied
+    /// only once.
     fn retry_operations(&mut self) {
         if self.role.leader.is_none() {
             return;
@@ -602,8 +603,8 @@ impl Node {
     }
 
     fn carry_out(&mut self) {
-        // Carrying out an effect may lead to another one, as when a proposal is refused. This always ends after a few
-        // rounds.
+        // Executing an effect may produce another one, for example when a proposal is rejected. This always terminates
+        // after a few rounds.
         while self.raft.has_effects() {
             let effects = self.raft.take_effects();
             self.carry_out_once(effects);
@@ -753,7 +754,7 @@ impl Node {
         self.requests.close();
         self.reads.clear();
         self.control.clear();
-        // Closing the queue wakes threads that wait for space in it. Otherwise joining them would never end.
+        // Closing the queue wakes threads that are waiting for space in it. Otherwise joining them would block forever.
         self.events.close();
         let joined = tokio::task::spawn_blocking(move || {
             self.log.close();
@@ -768,7 +769,7 @@ impl Node {
     }
 }
 
-/// Inputs that one turn has taken from the queues. The buffers are reused.
+/// Inputs that one iteration has taken from the queues. The buffers are reused.
 #[derive(Default)]
 struct Turn {
     events: Vec<NodeEvent>,
@@ -778,13 +779,13 @@ struct Turn {
 }
 
 impl Turn {
-    /// True if the turn has inputs that often arrive many at once.
+    /// True if the iteration has inputs that often arrive in bursts.
     fn is_shared(&self) -> bool {
         !self.requests.is_empty() || !self.messages.is_empty() || !self.events.is_empty()
     }
 }
 
-/// Describes a panic as the reason of a failure. A panic is a failed assertion, so a bug in the server.
+/// Formats a panic as a failure reason. A panic is a failed assertion, which means a bug in the server.
 pub(super) fn panicked(what: &str, panic: &(dyn Any + Send)) -> String {
     let said = panic
         .downcast_ref::<String>()
@@ -824,17 +825,17 @@ fn start_log(
     })
 }
 
-/// Reports an event to the loop from another thread. This blocks only while the queue is full. If the queue is
-/// closed, the loop has ended and the event is dropped.
+/// Reports an event to the loop from another thread. This blocks only while the queue is full. If the queue is closed,
+/// the loop has exited and the event is dropped.
 pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
     if let Err(mpsc::error::TrySendError::Full(event)) = events.try_send(event) {
         drop(events.blocking_send(event));
     }
 }
 
-/// Opens the session of this boot. The state refuses other operations of this boot until the session is applied.
+/// Opens the session of this boot. The state rejects other operations of this boot until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
-    /// Number of refusals after which they are logged: those of at least 10 s.
+    /// Number of rejections after which they are logged; this takes at least 10 s.
     const REFUSALS_LOGGED_AFTER: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;
@@ -856,15 +857,15 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
             Ok(Ok(Outcome::SessionOpened)) => {
                 tracing::debug!(boot = session.boot.0, "session opened");
                 open.send_replace(true);
-                // The channel stays open until the node stops, since a waiting writer takes a closed one for a
+                // Keep the channel open until the node stops, since a waiting writer treats a closed channel as a
                 // failure.
                 shutdown.begun().await;
                 return;
             }
-            // The node is stopping or has failed, so no further attempt can succeed.
+            // The node is stopping or has failed, so no retry can succeed.
             Ok(Err(ProposeError::Stopping | ProposeError::Failed(_))) | Err(_) => return,
-            // Try again after a pause. The state refuses the session until it knows this node as a member, and writes
-            // may be refused for lack of space.
+            // Retry after a delay. The state rejects the session until it knows this node as a member, and writes may
+            // be rejected because of low disk space.
             Ok(refusal) => {
                 refusals += 1;
                 if refusals == REFUSALS_LOGGED_AFTER {

@@ -1,8 +1,8 @@
-//! Writers that wait until this node has applied their command.
+//! Pending operations: writers that are waiting for this node to apply their command.
 //!
-//! A writer learns the outcome of its command, or that the outcome is `Unknown`. It is unknown if any attempt to
-//! propose the command may still be in a leader's log. An attempt counts as open from the moment it is given to the
-//! core until a leader refuses it.
+//! A writer receives the outcome of its command, or `Unknown`. The outcome is unknown if any attempt to propose the
+//! command may still be in a leader's log. An attempt is open from the moment it is passed to the core until a leader
+//! rejects it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Mutex;
@@ -20,7 +20,7 @@ use domain::state::Outcome;
 /// and the operation is not applied twice.
 pub(crate) const OPERATIONS_MAX: usize = 16_384;
 
-/// Maximum size of the commands in flight. Beyond it writers are refused with `Overloaded`.
+/// Maximum total size of the commands in flight. Above it, writers are rejected with `Overloaded`.
 pub(crate) const PENDING_BYTES_MAX: usize = 128 << 20;
 
 /// The operations in flight, by counter.
@@ -35,15 +35,15 @@ struct Inner {
     next: u64,
     /// Operations in flight, by counter. The first key is the low watermark of the session.
     operations: BTreeMap<u64, Operation>,
-    /// Total size of their payloads.
+    /// Total payload size of the operations in flight.
     bytes: usize,
-    /// Id of the newest attempt. The ids follow [`first_id`], so they differ from those of other boots. Otherwise a
-    /// late refusal of an attempt from an earlier boot could match an open attempt of this one, and its writer would
-    /// be told "not written" instead of "unknown".
+    /// ID of the newest attempt. The IDs follow [`first_id`], so they differ from those of other boots. Otherwise a
+    /// late rejection of an attempt from an earlier boot could match an open attempt of this one, and its writer would
+    /// get "not written" instead of "unknown".
     last_attempt: u64,
-    /// Attempts that no leader has refused, with the counters of their operations.
+    /// Attempts that no leader has rejected, with the counters of their operations.
     open_attempts: HashMap<ProposalId, u64>,
-    /// If set, no new operation is accepted, for this reason.
+    /// If set, new operations are rejected with this error.
     closed: Option<ProposeError>,
 }
 
@@ -53,22 +53,22 @@ struct Operation {
     payload: Bytes,
     essential: bool,
     attempt: Attempt,
-    /// Attempts that no leader has refused. While there is one, the command may be in a log.
+    /// Attempts that no leader has rejected. While there is one, the command may be in a log.
     open_attempts: Vec<ProposalId>,
 }
 
 /// State of the newest attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
-    /// There is no attempt, or the newest one was refused.
+    /// There is no attempt, or the newest one was rejected.
     None,
-    /// Given to the core in this term at this tick; no answer yet.
+    /// Passed to the core in this term at this tick; no response yet.
     Sent { term: Term, tick: u64 },
     /// Appended by this node as the leader of this term. It is applied in that term, or needs another attempt.
     Appended { term: Term },
 }
 
-/// An attempt that is to be given to the core.
+/// An attempt that is ready to be passed to the core.
 #[derive(Debug)]
 pub(crate) struct Ready {
     pub(crate) id: ProposalId,
@@ -80,18 +80,18 @@ pub(crate) struct Ready {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ticket(u64);
 
-/// Ticks after which a forwarded attempt that is not applied counts as lost and is repeated (1 s). The time doubles
-/// with each attempt, so that retries do not add more and more load to a slow cluster.
+/// Ticks after which a forwarded attempt that is not applied is considered lost and is retried (1 s). The timeout
+/// doubles with each attempt, so that retries do not keep adding load to a slow cluster.
 const FORWARD_LOST_TICKS: u64 = 50;
 
-/// The ids of attempts and readers have 19 bits of the boot number above 44 bits of a counter. They stay below the
-/// ids of control requests, which have bit 63 set.
+/// Attempt and reader IDs consist of 19 bits of the boot number above a 44-bit counter. They stay below the IDs of
+/// control requests, which have bit 63 set.
 const NUMBER_BITS: u32 = 44;
 const BOOT_BITS: u32 = 19;
 
-/// Number after which this boot starts to count its attempts and readers, so that a late answer to another boot
-/// matches none of them. Boots of one incarnation differ in the upper bits. Another incarnation counts its boots from
-/// 1 again, so the lower bits start at a number derived from the incarnation.
+/// Base value for the attempt and reader IDs of this boot, so that a late response meant for another boot matches none
+/// of them. Boots of one incarnation differ in the upper bits. A new incarnation counts its boots from 1 again, so the
+/// lower bits start at a number derived from the incarnation.
 pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
     let boot = boot.0 & ((1 << BOOT_BITS) - 1);
     // The upper bits of a product with an odd number depend on all bits of the incarnation. One bit stays free, so
@@ -154,7 +154,7 @@ impl Pending {
         inner.hand_over(ticket.0, term, tick)
     }
 
-    /// Begins another attempt for every operation that needs one. To be called only while a leader is known.
+    /// Begins another attempt for every operation that needs one. Must only be called while a leader is known.
     pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<Ready> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
@@ -169,7 +169,7 @@ impl Pending {
             .collect()
     }
 
-    /// This node has appended the attempt as the leader of `term`.
+    /// Records that this node has appended the attempt as the leader of `term`.
     pub(crate) fn appended(&self, id: ProposalId, term: Term) {
         let mut inner = self.lock();
         let counter = inner.open_attempts.get(&id).copied();
@@ -184,9 +184,9 @@ impl Pending {
         }
     }
 
-    /// A leader refused an attempt, or the core did because it knows no leader. After a temporary refusal the
-    /// operation waits for its next attempt. Any other refusal is reported to the writer; as `Unknown` if another
-    /// attempt may be in a log.
+    /// Records that a leader rejected an attempt, or that the core did because it knows no leader. After a transient
+    /// rejection the operation waits for its next attempt. Any other rejection is reported to the writer, as `Unknown`
+    /// if another attempt may be in a log.
     pub(crate) fn refused(&self, id: ProposalId, refusal: Refusal) {
         let mut inner = self.lock();
         let Some(counter) = inner.open_attempts.remove(&id) else {
@@ -198,7 +198,7 @@ impl Pending {
         let newest = operation.open_attempts.last() == Some(&id);
         operation.open_attempts.retain(|open| *open != id);
         if !newest {
-            // The refusal of an older attempt says nothing about the newest one, which is still open.
+            // The rejection of an older attempt says nothing about the newest one, which is still open.
             return;
         }
         operation.attempt = Attempt::None;
@@ -212,7 +212,7 @@ impl Pending {
         inner.finish(counter, Err(if definite { error } else { ProposeError::Unknown }));
     }
 
-    /// These operations were applied, with these outcomes.
+    /// Completes the applied operations with their outcomes.
     pub(crate) fn complete(&self, outcomes: Vec<(u64, Outcome)>) {
         if outcomes.is_empty() {
             return;
@@ -225,9 +225,9 @@ impl Pending {
 
     /// Removes an operation whose writer has stopped waiting. Returns true if no attempt can be in any log.
     ///
-    /// Afterwards the low watermark of the session may pass the operation. If a command with that watermark is
-    /// applied first, a late attempt of this operation has no effect. The writer was told "unknown", which covers
-    /// that case.
+    /// Afterwards the low watermark of the session may pass the operation. If a command with that watermark is applied
+    /// first, a late attempt of this operation has no effect. The writer has received "unknown", which covers that
+    /// case.
     pub(crate) fn abandon(&self, ticket: Ticket) -> bool {
         match self.lock().remove(ticket.0) {
             Some(operation) => operation.open_attempts.is_empty(),
@@ -235,7 +235,7 @@ impl Pending {
         }
     }
 
-    /// Answers all waiting writers and accepts no further operations.
+    /// Responds to all waiting writers and rejects new operations.
     pub(crate) fn close(&self, reason: &ProposeError) {
         let mut inner = self.lock();
         inner.closed = Some(reason.clone());
@@ -252,7 +252,7 @@ impl Pending {
         }
     }
 
-    /// Number and bytes of the operations in flight.
+    /// Count and total size in bytes of the operations in flight.
     pub(crate) fn load(&self) -> (usize, usize) {
         let inner = self.lock();
         (inner.operations.len(), inner.bytes)

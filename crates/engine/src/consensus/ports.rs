@@ -1,8 +1,8 @@
-//! The interface to the network that the node loop needs.
+//! The network interface that the node loop depends on.
 
 use raft::{Configuration, Message, NodeId};
 
-/// Sends messages to the other members. No method blocks: a message that cannot be sent is dropped, and raft repeats
+/// Sends messages to the other members. No method blocks: a message that cannot be sent is dropped, and raft resends
 /// it.
 pub trait Transport: Send + Sync + 'static {
     /// Sends a message without waiting. Messages to one member keep their order within one connection.

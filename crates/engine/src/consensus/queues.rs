@@ -1,4 +1,4 @@
-//! The queues of the node loop: their lengths, and the queue of peer messages with its limit in bytes.
+//! The queues of the node loop: their lengths, and the size-limited queue of peer messages.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -10,15 +10,15 @@ use tokio::sync::mpsc;
 use super::applier::Work;
 use super::node::NodeEvent;
 
-/// Maximum number of waiting batches of peer messages. Further ones are dropped, and raft sends the messages again.
+/// Maximum number of queued batches of peer messages. Additional ones are dropped, and raft resends the messages.
 pub(super) const MESSAGES_MAX: usize = 4_096;
 
-/// Maximum size of waiting peer messages. Further ones are dropped, and raft sends them again. The limit is twice
+/// Maximum total size of queued peer messages. Additional ones are dropped, and raft resends them. The limit is twice
 /// what a leader may have in flight to this node (`raft::Config::inflight_bytes_max`), so one leader alone never
 /// reaches it.
 pub(super) const MESSAGES_BYTES_MAX: usize = 64 << 20;
 
-/// Approximate memory of a message without its payload.
+/// Approximate memory usage of a message without its payload.
 const MESSAGE_BYTES: usize = 128;
 
 /// Receives the peer messages for the node loop.
@@ -29,14 +29,14 @@ pub struct Inbox {
     pub(super) load: Arc<InboxLoad>,
 }
 
-/// Messages that arrived together, and their approximate memory.
+/// Messages that arrived together, and their approximate memory usage.
 #[derive(Debug)]
 pub(super) struct Batch {
     pub(super) messages: Vec<Message>,
     bytes: usize,
 }
 
-/// Bytes that wait in an inbox, and the number of dropped messages.
+/// Bytes queued in an inbox, and the number of dropped messages.
 #[derive(Debug, Default)]
 pub(super) struct InboxLoad {
     bytes: AtomicUsize,
@@ -44,20 +44,20 @@ pub(super) struct InboxLoad {
 }
 
 impl InboxLoad {
-    /// Subtracts a batch that was taken out of the queue.
+    /// Subtracts a batch that was dequeued.
     pub(super) fn taken(&self, batch: &Batch) {
         self.bytes.fetch_sub(batch.bytes, Relaxed);
     }
 }
 
 impl Inbox {
-    /// Queues messages of an authenticated member. Returns false if they were dropped because too many wait.
+    /// Queues messages from an authenticated member. Returns false if they were dropped because the queue is full.
     #[must_use]
     pub fn deliver(&self, messages: Vec<Message>) -> bool {
         let bytes = messages.iter().map(bytes).sum::<usize>();
         let count = messages.len() as u64;
         let before = self.load.bytes.fetch_add(bytes, Relaxed);
-        // If nothing else waits, a batch of any size is accepted: its memory is already allocated.
+        // If the queue is empty, a batch of any size is accepted: its memory is already allocated.
         let fits = before == 0 || before.saturating_add(bytes) <= MESSAGES_BYTES_MAX;
         let delivered = fits && self.messages.try_send(Batch { messages, bytes }).is_ok();
         if !delivered {
@@ -69,12 +69,12 @@ impl Inbox {
 
     /// Reports that messages to a member may have been lost.
     pub fn unreachable(&self, peer: NodeId) {
-        // If the queue is full, the report may be dropped: the core notices missing answers by itself.
+        // If the queue is full, the report may be dropped: the core detects missing responses on its own.
         let _full = self.unreachable.try_send(peer);
     }
 }
 
-/// Approximate memory of a message.
+/// Approximate memory usage of a message.
 fn bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
@@ -100,28 +100,28 @@ pub(crate) struct Gauges {
     pub(super) apply: Option<mpsc::WeakSender<Work>>,
     pub(super) load: Option<mpsc::WeakSender<raft::Load>>,
     pub(super) log: Arc<WriterMetrics>,
-    /// Number of writes given to the log writer.
+    /// Number of writes submitted to the log writer.
     pub(super) submitted: Arc<AtomicU64>,
 }
 
 /// Lengths of the queues of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QueueLengths {
-    /// Waiting batches of peer messages.
+    /// Queued batches of peer messages.
     pub messages: usize,
-    /// Waiting bytes of peer messages.
+    /// Total size of the queued peer messages, in bytes.
     pub messages_bytes: usize,
-    /// Peer messages dropped since the start because too many waited.
+    /// Peer messages dropped since the start because the queue was full.
     pub messages_dropped: u64,
-    /// Waiting proposals, reads and control requests.
+    /// Queued proposals, reads and control requests.
     pub requests: usize,
-    /// Waiting reports of the threads (log writer, applier, loader) to the loop.
+    /// Queued events from the threads (log writer, applier, loader) to the loop.
     pub events: usize,
     /// Writes that the log writer has not finished.
     pub log: usize,
-    /// Ranges that wait for the applier.
+    /// Ranges queued for the applier.
     pub apply: usize,
-    /// Waiting reads of old entries and of pieces of snapshots.
+    /// Queued reads of old entries and snapshot chunks.
     pub load: usize,
 }
 
@@ -179,8 +179,8 @@ mod tests {
         }]
     }
 
-    /// Peers must not fill the memory while the loop is blocked, as by a stalled disk or a debugger. The limit on
-    /// batches alone would allow 4,096 of 1 MiB each.
+    /// Peers must not exhaust memory while the loop is blocked, for example by a stalled disk or a debugger. The batch
+    /// limit alone would allow 4,096 batches of 1 MiB each.
     #[tokio::test]
     async fn waiting_messages_are_bounded_by_bytes_and_what_is_taken_makes_room() {
         let (messages, mut queue) = mpsc::channel(MESSAGES_MAX);

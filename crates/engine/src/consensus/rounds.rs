@@ -1,35 +1,36 @@
-//! When a leader begins the next round.
+//! Write batching: decides when a leader begins the next replication round.
 //!
 //! For each round, every member writes to its log, syncs, applies, and sends messages. That costs about as much for one
-//! write as for twenty. So a leader gathers writes:
+//! write as for twenty. A leader therefore batches writes:
 //! 1. while a round is not committed;
 //! 2. after a large round, until most of its writers have sent their next write. Otherwise busy writers stay divided
-//!    into three groups, each with rounds of its own. Three nodes with 32 clients thus need 14 to 20 % less CPU. The
-//!    price: if the nodes are 5 ms apart, they publish a tenth less.
+//!    into three groups, each with its own rounds. This saves 14 to 20% CPU with three nodes and 32 clients. The
+//!    trade-off: if the nodes are 5 ms apart, publish throughput drops by 10%.
 //!
-//! A write that finds neither is appended at once.
+//! In all other cases a write is appended immediately.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Number of gathered writes that never wait. They share the cost of a round well, and further waiting would leave the
-/// disks idle.
+/// Batch size at which writes are appended without waiting. Such a batch amortizes the cost of a round well, and
+/// waiting longer would leave the disks idle.
 const WRITES_MAX: usize = 64;
 
-/// Maximum time for which a write waits until earlier ones are committed.
+/// Maximum time that a write waits for earlier ones to be committed.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
 
-/// Number of writes from which on a round counts as large.
+/// Minimum number of writes in a large round.
 const LARGE_WRITES: usize = 8;
 
-/// The writers of a large round are expected for twice as long as the round took, but at most for this time.
+/// Maximum time to wait for the writers of a large round to write again. The wait is otherwise twice the duration of
+/// the round.
 const RETURN_WAIT: Duration = Duration::from_millis(8);
 
-/// The rounds of a leader.
+/// Batching state of a leader.
 #[derive(Debug, Default)]
 pub(super) struct Rounds {
-    /// When the oldest gathered write began to wait; `None` while there is none.
+    /// When the oldest batched write began to wait; `None` if there is none.
     gathers_since: Option<Instant>,
     phase: Phase,
 }
@@ -39,14 +40,14 @@ enum Phase {
     /// No writers are expected.
     #[default]
     Idle,
-    /// `writes` are on their way to a majority. The newest ones were appended at `since`.
+    /// `writes` are being replicated to a majority. The newest ones were appended at `since`.
     Committing { writes: usize, since: Instant },
-    /// The next round begins when `writes` are gathered, or at `until`.
+    /// The next round begins when `writes` are batched, or at `until`.
     Expecting { writes: usize, until: Instant },
 }
 
 impl Rounds {
-    /// True if the gathered writes must be appended now. To be called in each turn of the node loop.
+    /// True if the batched writes must be appended now. Must be called in each iteration of the node loop.
     pub(super) fn is_due(&mut self, gathered: usize, is_committing: bool, now: Instant) -> bool {
         if let Phase::Committing { writes, since } = self.phase
             && !is_committing
@@ -84,7 +85,7 @@ impl Rounds {
         true
     }
 
-    /// When the gathered writes are due at the latest; `None` if there are none.
+    /// Deadline for appending the batched writes; `None` if there are none.
     pub(super) fn next(&self) -> Option<Instant> {
         let since = self.gathers_since?;
         Some(match self.phase {

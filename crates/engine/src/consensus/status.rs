@@ -2,22 +2,22 @@
 
 use raft::{Boot, Conflict, Identity, NodeId, RoleKind, Space, Status};
 
-/// Status of the node at one moment, replaced at every change of role and at every tick.
+/// Point-in-time status of the node, replaced on every role change and every tick.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// Id, incarnation and boot of this node.
+    /// ID, incarnation and boot of this node.
     pub identity: Identity,
     /// Status of the raft core.
     pub raft: Status,
     /// Free space on the data volume.
     pub space: Space,
-    /// Why the node has failed, if it has. It then serves only reads and is about to stop.
+    /// The reason for the node's failure, if any. A failed node serves only reads and is about to stop.
     pub failure: Option<String>,
     /// Events counted since the process started.
     pub counts: Counts,
 }
 
-/// Events of a node, counted since its process started.
+/// Event counters of a node since its process started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Elections that this node started.
@@ -28,11 +28,11 @@ pub struct Counts {
     pub leader_changes: u64,
     /// Ticks (of 20 ms) during which this node knew no leader.
     pub leaderless_ticks: u64,
-    /// Snapshots that this node made.
+    /// Snapshots that this node created.
     pub snapshots_made: u64,
     /// Snapshots that this node installed.
     pub snapshots_installed: u64,
-    /// Received snapshots that this node refused because they were damaged.
+    /// Received snapshots that this node rejected as corrupt.
     pub snapshots_refused: u64,
 }
 
@@ -64,13 +64,13 @@ impl NodeStatus {
     }
 }
 
-/// Logs a suspicion or a conflict with the leader's data when it is found, and when it is resolved.
+/// Logs when the node becomes suspect or its data conflicts with the leader's, and when either is resolved.
 pub(super) fn log_losses(before: &Status, now: &Status) {
     log_suspicion(before.suspicion, now.suspicion);
     log_conflict(before.conflict, now.conflict);
 }
 
-/// A suspicion that exists at the start is not logged here: the code that opens the data folder has logged it.
+/// A suspicion that exists at startup is not logged here: the code that opens the data directory has already logged it.
 fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(

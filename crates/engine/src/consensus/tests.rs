@@ -1,4 +1,4 @@
-//! Tests of a whole node: core, log and state machine in a temporary folder, with a stub as the network.
+//! Tests of a complete node: core, log and state machine in a temporary directory, with a stub transport.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use domain::model::NamespaceId;
 use domain::namespace::NamespaceData;
 use domain::state::{Command, Event, Outcome, State};
 
-/// Time limit that only a bug exceeds.
+/// Timeout that is only exceeded if there is a bug.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Drops every message, or panics if a test asks for it.
+/// Drops every message, or panics if the test requests it.
 #[derive(Default)]
 struct Stub {
     panics: AtomicBool,
@@ -44,7 +44,7 @@ struct Running {
 }
 
 impl Running {
-    /// Node 1 of a cluster with these voters.
+    /// Starts node 1 of a cluster with these voters.
     fn start(voters: &[u64], on_change: impl FnMut(Vec<Event>) + Send + 'static) -> Running {
         let folder = tempfile::tempdir().unwrap();
         let opened = open(folder.path(), voters);
@@ -147,7 +147,7 @@ async fn a_lone_node_writes_reads_and_stops() {
     assert_eq!(after, Err(ProposeError::Stopping));
 }
 
-/// If the state machine fails without a report, a leader goes on committing writes and never answers them.
+/// If the state machine failed silently, a leader would keep committing writes and never respond to them.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_of_the_state_machine_fails_the_node() {
     let node = Running::start(&[1], |events| assert!(events.is_empty(), "a seeded fault"));
@@ -165,7 +165,7 @@ async fn a_panic_of_the_state_machine_fails_the_node() {
     node.stop().await;
 }
 
-/// The same for the loop: the server must learn of its failure, and stop.
+/// If the node loop panics, the server must be notified of the failure and stop.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_of_the_core_fails_the_node() {
     let node = Running::start(&[1], |_| {});
@@ -198,7 +198,7 @@ async fn a_panic_of_the_core_fails_the_node() {
     node.stop().await;
 }
 
-/// A node that does not lead must not report a successful transfer.
+/// A node that is not the leader must not report a successful leadership transfer.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_does_not_lead_hands_nothing_over() {
     let node = Running::start(&[1, 2], |_| {});

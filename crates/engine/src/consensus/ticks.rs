@@ -1,7 +1,7 @@
-//! The clock of the core.
+//! The tick source of the raft core.
 //!
-//! While there is work, the loop passes on a tick every 20 ms. Without work, it sleeps through those ticks that would
-//! have no effect ([`raft::Raft::spare_ticks`]), and passes them on with its next input.
+//! While there is work, the loop delivers a tick every 20 ms. When idle, it sleeps through the ticks that would have no
+//! effect ([`raft::Raft::spare_ticks`]), and delivers them with its next input.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use tokio::time::Instant;
 /// Length of a tick. A heartbeat is due every 5 ticks; an election timeout is 25 to 50 ticks.
 pub(super) const TICK: Duration = Duration::from_millis(20);
 
-/// Counts the ticks since the last one that was passed on.
+/// Counts the ticks since the last one that was delivered.
 #[derive(Debug)]
 pub(super) struct Ticks {
     last: Instant,
-    /// Number of ticks that may be held back from now on.
+    /// Number of upcoming ticks that may be deferred.
     spare: u32,
 }
 
@@ -23,20 +23,20 @@ impl Ticks {
         Ticks { last: now, spare: 0 }
     }
 
-    /// When the loop must pass on ticks, whatever else happens.
+    /// Deadline by which the loop must deliver ticks, even without other input.
     pub(super) fn next(&self) -> Instant {
         self.last + TICK * (self.spare + 1)
     }
 
-    /// Allows the loop to hold back this many ticks.
+    /// Allows the loop to defer this many ticks.
     pub(super) fn hold_back(&mut self, spare: u32) {
         self.spare = spare;
     }
 
-    /// Number of ticks to be passed on now.
+    /// Returns the number of ticks to deliver now.
     ///
-    /// After a pause of the process only the expected ones are. All others would come at once, and depose a healthy
-    /// leader before its messages are read.
+    /// After the process was suspended, only the expected ticks are delivered. The others would arrive in a burst, and
+    /// depose a healthy leader before its messages are read.
     pub(super) fn take(&mut self, now: Instant) -> u32 {
         let passed = now.saturating_duration_since(self.last).as_millis() / TICK.as_millis();
         let expected = self.spare + 1;

@@ -1,5 +1,5 @@
-//! Rendered answers to readers. An answer is rendered once for each state of a service, filter and form, and then
-//! shared by all readers.
+//! Cache of rendered instance list responses. A response is rendered once for each service state, filter and format,
+//! and then shared by all readers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,22 +16,22 @@ use domain::naming::{
     preserved,
 };
 
-/// Time for which clients may cache an answer, ms: `cacheMillis`.
+/// How long clients may cache a response, in milliseconds: `cacheMillis`.
 pub const CACHE_MS: u64 = 10_000;
-/// An answer that nobody has asked for during this number of sweeps is dropped.
+/// A response that has not been requested for this many sweeps is evicted.
 const IDLE_SWEEPS: u8 = 3;
-/// Maximum number of answers stored for a service. Clients can choose any filter, so there may be many.
+/// Maximum number of cached responses per service. Clients can choose any filter, so there may be many.
 const PER_SERVICE_MAX: usize = 16;
-/// The oldest answers are searched among about this many services. This bounds the time under the lock.
+/// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const SEARCHED_SERVICES: usize = 10_000;
-/// For a service with this number of instances, the data that answers are rendered from is stored as well. Copying it
-/// costs some 50 ns for each instance.
+/// For a service with at least this many instances, the source data of the responses is cached as well. Copying it
+/// costs about 50 ns per instance.
 const WIDE_HOSTS: usize = 256;
-/// Rendering this number of instances takes about a millisecond. Such lists are rendered outside the registry's lock:
-/// under it, they would delay the answers for small services by up to 20 ms.
+/// Rendering this many instances takes about a millisecond. Such lists are rendered outside the registry lock: under
+/// it, they would delay responses for small services by up to 20 ms.
 const LONG_HOSTS: usize = 1_000;
 
-/// Variant of an answer. The protocols differ in a few fields.
+/// Response format. The protocols differ in a few fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Form {
     /// For HTTP and UDP: `name` is `group@@service`.
@@ -43,8 +43,8 @@ pub enum Form {
 }
 
 impl Form {
-    /// The form for a gRPC client with this version, such as `Nacos-Java-Client:v3.0.3`. The versions of other clients than
-    /// the official SDKs say nothing about Nacos: `Nacos-Hyperf-Client:v3.0` throws on a field that Nacos 2 does not send.
+    /// The format for a gRPC client with this version, such as `Nacos-Java-Client:v3.0.3`. The version of an unofficial
+    /// SDK is unrelated to the Nacos version: `Nacos-Hyperf-Client:v3.0` throws on a field that Nacos 2 does not send.
     pub fn of_grpc_client(version: &str) -> Form {
         let sdks = [
             "Nacos-Java-Client:v",
@@ -58,7 +58,7 @@ impl Form {
         }
     }
 
-    /// A service with default values in exactly the fields of this form.
+    /// A service with default values in exactly the fields of this format.
     pub fn empty_service(self) -> wire::ServiceInfo<'static> {
         wire::ServiceInfo {
             all_ips_2x: (self != Form::Grpc3).then_some(false),
@@ -68,26 +68,27 @@ impl Form {
     }
 }
 
-/// Cache of rendered answers.
+/// Cache of rendered responses.
 ///
-/// It is accessed under the lock of the registry, so slow work is done elsewhere: if an answer is missing, the caller
-/// gets a [`Job`], renders it without the lock, and then stores the result for others.
+/// It is accessed under the registry lock, so slow work is done elsewhere: on a cache miss, the caller gets a [`Job`],
+/// renders it without the lock, and then caches the result.
 #[derive(Debug, Default)]
 pub(super) struct Answers {
     by_service: ByService,
-    /// The bucket at which the next search for old answers begins.
+    /// The bucket at which the next eviction scan begins.
     next_bucket: usize,
-    /// Size of all stored answers and the data that they are rendered from.
+    /// Size of all cached responses and their source data.
     bytes: usize,
-    /// Limits `bytes`. Beyond it the oldest answers are dropped; the next reader of each renders it again.
+    /// Limits `bytes`. Above the limit the least recently used responses are evicted; the next reader renders them
+    /// again.
     capacity: Arc<Capacity>,
-    /// Number of answers given so far. It serves as a clock for the age of stored answers.
+    /// Number of responses served so far. It acts as a logical clock for the age of cached responses.
     given: u64,
-    /// Services whose answers are too large for some SDKs, or nearly so.
+    /// Services whose responses are close to or above the size limit of some SDKs.
     pub(super) wide: WideServices,
 }
 
-/// One map for each bucket of the registry, so that no step visits or copies the answers of all services.
+/// One map per registry bucket, so that no step visits or copies the responses of all services.
 #[derive(Debug)]
 struct ByService(Vec<HashMap<ServiceKey, OfService>>);
 
@@ -103,7 +104,7 @@ impl ByService {
         &mut self.0[number % BUCKETS]
     }
 
-    /// The map of the bucket that a service belongs to.
+    /// The map of the bucket that contains a service.
     fn near(&mut self, service: &ServiceKey) -> &mut HashMap<ServiceKey, OfService> {
         self.bucket(bucket_of(service))
     }
@@ -113,12 +114,12 @@ impl ByService {
     }
 }
 
-/// Stored answers of a service. All of them show the same state.
+/// Cached responses of a service. All of them reflect the same service state.
 #[derive(Debug)]
 struct OfService {
-    /// The stamp of that state.
+    /// The stamp of the cached service state.
     content: Stamp,
-    /// Data to render answers for other filters from; only stored for a large service.
+    /// Source data for rendering responses with other filters; only cached for a large service.
     whole: Option<Arc<Whole>>,
     ready: Vec<Ready>,
 }
@@ -130,22 +131,22 @@ struct Ready {
     /// The stamp contained in `json`.
     stamp: Stamp,
     json: SharedJson,
-    /// Number of sweeps since the last reader.
+    /// Number of sweeps since the last read.
     idle: u8,
-    /// Value of [`Answers::given`] at the last reader.
+    /// Value of [`Answers::given`] at the last read.
     given: u64,
 }
 
-/// Result of looking up an answer.
+/// Result of a cache lookup.
 #[derive(Debug)]
 pub(super) enum AnswerLookup {
-    /// The answer.
+    /// The cached response.
     Ready(SharedJson),
-    /// The answer has to be rendered first.
+    /// Cache miss: the response has to be rendered first.
     Job(Box<Job>),
 }
 
-/// An answer that has to be rendered.
+/// A response that has to be rendered.
 #[derive(Debug)]
 pub(super) struct Job {
     service: ServiceKey,
@@ -159,12 +160,12 @@ pub(super) struct Job {
 #[derive(Debug)]
 enum Material {
     Whole(Arc<Whole>),
-    /// An answer that differs only in having a lower stamp.
+    /// A cached response that is identical except for a lower stamp.
     Before(SharedJson),
 }
 
 impl Job {
-    /// True if rendering takes long enough to delay other tasks of this thread.
+    /// True if rendering takes long enough to delay other tasks on this thread.
     pub(super) fn is_long(&self) -> bool {
         match &self.from {
             Material::Before(_) => false,
@@ -172,7 +173,7 @@ impl Job {
         }
     }
 
-    /// Renders the answer. Each new subscriber raises the stamp, so answers for gRPC share everything before it.
+    /// Renders the response. Each new subscriber raises the stamp, so gRPC responses share all bytes before the stamp.
     pub(super) fn make(&self) -> SharedJson {
         match &self.from {
             Material::Before(json) => json.with_rest(restamped(json.rest(), self.stamp)),
@@ -211,7 +212,7 @@ impl OfService {
                 .sum::<usize>()
     }
 
-    /// Value of [`Answers::given`] at the last reader.
+    /// Value of [`Answers::given`] at the last read.
     fn given(&self) -> u64 {
         self.ready
             .iter()
@@ -225,8 +226,8 @@ impl OfService {
         all.find(|ready| ready.form == form && ready.filter == *filter)
     }
 
-    /// Stores an answer. It replaces an older one for the same filter and form; if the service has too many, the one
-    /// that was unused for the longest time is dropped.
+    /// Caches a response. It replaces an older one for the same filter and format; if the service has too many, the
+    /// least recently used one is evicted.
     fn keep(&mut self, answer: Ready) {
         if let Some(ready) = self.ready(&answer.filter, answer.form) {
             if ready.stamp < answer.stamp {
@@ -252,7 +253,7 @@ impl Answers {
         }
     }
 
-    /// The answer to a query, or the job to render it.
+    /// Returns the cached response to a query, or the job to render it.
     pub(super) fn find(
         &mut self,
         registry: &Registry,
@@ -262,7 +263,7 @@ impl Answers {
         form: Form,
     ) -> AnswerLookup {
         let Some((content, stamp)) = registry.version(service) else {
-            // Lower than any stamp that a registration draws in the same millisecond, so that the client accepts the
+            // Lower than any stamp assigned to a registration in the same millisecond, so that the client accepts the
             // next list.
             let Stamp(now) = registry.times(now_ms).lists;
             let view = View {
@@ -299,7 +300,7 @@ impl Answers {
         }))
     }
 
-    /// All instances of a service. For a large service they are stored for later readers.
+    /// Returns all instances of a service. For a large service they are cached for later readers.
     fn whole(&mut self, registry: &Registry, content: Stamp, service: &ServiceKey) -> Arc<Whole> {
         let whole = Arc::new(registry.whole(service).unwrap_or_default());
         if whole.len() >= WIDE_HOSTS {
@@ -316,7 +317,7 @@ impl Answers {
         (ready.stamp >= job.stamp).then(|| ready.json.clone())
     }
 
-    /// Stores a rendered answer, unless the service has changed in the meantime.
+    /// Caches a rendered response, unless the service has changed in the meantime.
     pub(super) fn put_back(&mut self, registry: &Registry, job: Job, json: &SharedJson) {
         let Job {
             service,
@@ -342,7 +343,7 @@ impl Answers {
         self.change(&service, content, |shown| shown.keep(answer));
     }
 
-    /// Changes what is stored for a service. Anything that shows an earlier state is dropped first.
+    /// Updates the cache entry of a service. Data that reflects an earlier state is dropped first.
     fn change(&mut self, service: &ServiceKey, content: Stamp, change: impl FnOnce(&mut OfService)) {
         while self.bytes > self.capacity.answer_bytes_max() {
             self.drop_oldest();
@@ -357,8 +358,8 @@ impl Answers {
         self.bytes += shown.bytes();
     }
 
-    /// Searches the next buckets for the services that were read longest ago, and drops their answers: a quarter of the
-    /// bytes in these buckets, and those of one service at least.
+    /// Scans the next buckets for the least recently read services and evicts their responses: a quarter of the bytes
+    /// in these buckets, and at least one service.
     fn drop_oldest(&mut self) {
         let mut buckets = self.next_bucket..self.next_bucket;
         let mut ages: Vec<(u64, usize)> = Vec::new();
@@ -384,8 +385,8 @@ impl Answers {
         }
     }
 
-    /// Drops the answers of one bucket that no client has read recently. Clients that poll do so every ten seconds;
-    /// answers that were pushed are not asked for again.
+    /// Evicts the responses in one bucket that no client has read recently. Polling clients read every ten seconds;
+    /// pushed responses are not requested again.
     pub(super) fn sweep(&mut self, bucket: usize) {
         let stored = self.by_service.bucket(bucket);
         stored.retain(|_, shown| {
@@ -402,20 +403,20 @@ impl Answers {
         stored.shrink_to(stored.len() * 2);
     }
 
-    /// Drops the answers of a service that has become empty.
+    /// Evicts the responses of a service that has become empty.
     pub(super) fn forget(&mut self, service: &ServiceKey) {
         if let Some(shown) = self.by_service.near(service).remove(service) {
             self.bytes -= shown.bytes();
         }
     }
 
-    /// Size of everything stored, in bytes.
+    /// Total size of the cache, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 }
 
-/// An answer without instances, for servers built with a deliberate bug.
+/// A response without instances, for servers built with a deliberate bug.
 pub(super) fn empty(registry: &Registry, service: &ServiceKey, filter: &Filter, form: Form) -> SharedJson {
     let view = View {
         stamp: registry
@@ -427,7 +428,7 @@ pub(super) fn empty(registry: &Registry, service: &ServiceKey, filter: &Filter, 
     render(service, filter, form, &view).into()
 }
 
-/// `"lastRefTime":` comes after the instances. Its last occurrence is therefore never a text set by a client.
+/// `"lastRefTime":` comes after the instances, so its last occurrence is never part of a client-supplied string.
 const STAMP_NAME: &[u8] = b"\"lastRefTime\":";
 
 fn stamp_name_at(bytes: &[u8]) -> Option<usize> {
@@ -436,7 +437,7 @@ fn stamp_name_at(bytes: &[u8]) -> Option<usize> {
         .rposition(|window| window == STAMP_NAME)
 }
 
-/// A copy of an answer, or of its end, with another stamp.
+/// Returns a copy of a response, or of its suffix, with a different stamp.
 fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
     let Some(at) = stamp_name_at(bytes).map(|at| at + STAMP_NAME.len()) else {
         return Bytes::copy_from_slice(bytes);
@@ -472,7 +473,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: Form, view: &View) -> Byt
     serde_json::to_vec(&info).unwrap_or_default().into()
 }
 
-/// An instance as shown in answers.
+/// Converts an instance to its representation in responses.
 pub(super) fn host<'a>(
     service: &'a ServiceKey,
     endpoint: &'a Endpoint,
@@ -503,12 +504,12 @@ pub(super) fn host<'a>(
     }
 }
 
-/// The id of an instance: `ip#port#cluster#group@@service`, or `number#cluster#group@@service` if its metadata asks for
-/// the generator `snowflake` (nacos-protocol.md, "Metadata with a meaning").
+/// The ID of an instance: `ip#port#cluster#group@@service`, or `number#cluster#group@@service` if its metadata selects
+/// the `snowflake` generator (nacos-protocol.md, "Metadata with a meaning").
 ///
-/// The number is a hash of the instance's address and service, not a real snowflake id made of time and a counter. It
-/// is therefore the same on every node and after every restart without being stored. Users of such ids rely on that,
-/// although the Java server does not guarantee it.
+/// The number is a hash of the instance's address and service, not a real snowflake ID built from a timestamp and a
+/// counter. It is therefore the same on every node and after every restart without being stored. Users of such IDs rely
+/// on that, although the Java server does not guarantee it.
 pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadata) -> String {
     let Endpoint { ip, port, cluster } = endpoint;
     if metadata.get(preserved::ID_GENERATOR) != Some("snowflake") {
@@ -520,7 +521,7 @@ pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadat
         hash.update(part);
     }
     hash.update(&port.to_le_bytes());
-    // Fits into a positive `long` of Java, as every snowflake id does.
+    // Fits into a positive Java `long`, as every snowflake ID does.
     let number = hash.digest() >> 1;
     format!("{number}#{cluster}#{}", service.grouped())
 }
@@ -554,7 +555,7 @@ mod tests {
         assert_eq!(done, Ok(()));
     }
 
-    /// The job for a query; `None` if the answer is stored.
+    /// The render job for a query; `None` if the response is cached.
     fn job(answers: &mut Answers, registry: &Registry, clusters: &str) -> Option<Box<Job>> {
         match answers.find(registry, 0, &service(), &of(clusters), Form::Http) {
             AnswerLookup::Ready(_) => None,

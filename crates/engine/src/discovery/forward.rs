@@ -1,12 +1,12 @@
-//! Operations of HTTP clients on the registry, and their results. They are executed on the responsible node, to which
-//! other nodes forward them.
+//! Registry operations of HTTP clients, and their results. They are executed on the responsible node, to which other
+//! nodes forward them.
 
 use std::sync::Arc;
 
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Delta, Instance, Kind, Origin, Stamp};
 
-/// An operation on an instance that is kept alive by beats.
+/// An operation on an instance that is kept alive by heartbeats.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceOperation {
     /// The service.
@@ -24,17 +24,17 @@ pub enum OperationKind {
     Register {
         /// Content of the instance.
         instance: Arc<Instance>,
-        /// Whether it may get traffic.
+        /// Whether the instance may receive traffic.
         healthy: bool,
     },
     /// Deregisters the instance.
     Deregister,
-    /// Deregisters the instance for a client that has named no cluster. If it is not in the default one, it is removed
-    /// from whichever cluster it is in.
+    /// Deregisters the instance for a client that did not specify a cluster. If the instance is not in the default
+    /// cluster, it is removed from whichever cluster it is in.
     DeregisterAnywhere,
     /// Keeps the instance alive.
     Beat {
-        /// Description of the instance in a full beat; `None` in a light one.
+        /// The instance data of a full heartbeat; `None` for a light heartbeat.
         full: Option<Arc<Instance>>,
     },
 }
@@ -44,18 +44,18 @@ pub enum OperationKind {
 pub enum OperationResult {
     /// Success.
     Yes,
-    /// The beat was accepted.
+    /// The heartbeat was accepted.
     Beat {
-        /// Time until the next beat that the client is asked for, ms.
+        /// Time until the client should send its next heartbeat, in milliseconds.
         interval_ms: u64,
     },
-    /// The instance is unknown and the beat has no description of it. The client must register.
+    /// The instance is unknown and the heartbeat carries no instance data. The client must register.
     UnknownBeat,
-    /// The service holds instances of the other kind.
+    /// The service contains instances of the other kind (ephemeral or persistent).
     WrongKind(Kind),
     /// The registry is full; nothing was changed.
     Full,
-    /// The receiving node cannot execute the operation at present, because it is starting or was suspended. Nothing was
+    /// The receiving node cannot currently execute the operation, because it is starting or was suspended. Nothing was
     /// changed.
     NotHere,
 }
@@ -67,21 +67,21 @@ pub struct Request {
     pub id: u64,
     /// The sender's logical time when it received the operation.
     pub asked: Stamp,
-    /// The highest stamp that the sender knows of the instance.
+    /// The highest stamp that the sender knows for the instance.
     pub above: Stamp,
     /// The operation.
     pub operation: InstanceOperation,
 }
 
-/// The answer to a forwarded operation.
+/// The response to a forwarded operation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reply {
-    /// Id of the request.
+    /// ID of the request.
     pub id: u64,
     /// The result.
     pub done: OperationResult,
-    /// The executing node and its new record of the instance, so that the forwarding node can show the change at once.
-    /// `None` if nothing has changed.
+    /// The executing node and its new record of the instance, so that the forwarding node can serve the change
+    /// immediately. `None` if nothing has changed.
     pub record: Option<(Origin, Delta)>,
 }
 
@@ -90,6 +90,6 @@ pub struct Reply {
 pub enum Frame {
     /// A forwarded operation.
     Request(Request),
-    /// The answer to a forwarded operation.
+    /// The response to a forwarded operation.
     Reply(Reply),
 }

@@ -1,14 +1,14 @@
-//! Saves this node's records to a file, to answer readers soon after a restart.
+//! Saves this node's records to a file, so that it can serve reads soon after a restart.
 //!
-//! After the restart of a single node only its clients know the instances, and they take seconds to notice and to
-//! register again (nacos-protocol.md, "When something fails"; the Python SDK up to 30 s). This node therefore appends
-//! its changes to a file shortly after making them, in the format that a peer would receive. After a restart they are
-//! treated as copies of the records of a lost node: they are kept for the grace period, and anything that a client
-//! reports overrides them. In a cluster they are not shown before clients have had time to register again, because
-//! other nodes hold newer data.
+//! After a single node restarts, only its clients know the instances, and they take seconds to notice and register
+//! again (nacos-protocol.md, "When something fails"; up to 30 s for the Python SDK). This node therefore appends its
+//! changes to a file shortly after making them, in the format that a peer would receive. After a restart they are
+//! treated as replicas of a failed node's records: they are retained for the grace period, and anything that a client
+//! reports overrides them. In a cluster they are not served until clients have had time to register again, because
+//! other nodes have newer data.
 //!
-//! Nothing depends on this file. It is not synced, and a damaged end is cut off. If the disk fails, one error is logged
-//! and writing is tried again later.
+//! Correctness does not depend on this file. It is not synced, and a corrupt tail is truncated. If a write fails, one
+//! error is logged and the write is retried later.
 
 use std::io;
 use std::path::PathBuf;
@@ -28,25 +28,25 @@ const EVERY: Duration = Duration::from_millis(100);
 /// Interval between writes in a cluster. There the file is only needed if all nodes stop at the same time. A longer
 /// interval combines more changes of the same record, which saves a tenth of a registration's CPU.
 const EVERY_OF_MANY: Duration = Duration::from_secs(1);
-/// Interval of the checks while nothing seems to change.
+/// Polling interval while there are no known changes.
 const REST: Duration = Duration::from_millis(500);
-/// Maximum number of changes in a frame of the file, which is also read from the registry under one lock.
+/// Maximum number of changes per frame of the file. Each frame is read from the registry in one lock acquisition.
 const BATCH_COUNT: usize = 256;
-/// Maximum number of batches restored under one lock; this takes about 8 ms.
+/// Maximum number of batches restored per lock acquisition; this takes about 8 ms.
 const BATCHES_A_TURN: usize = 16;
-/// The file is rewritten when it has grown to more than twice its size after the last rewrite, plus this number of
-/// bytes. It is not rewritten while at least every second change in it is still valid, for example when instances are
-/// only added: that would save little.
+/// The file is rewritten when it exceeds twice its size after the last rewrite, plus this many bytes. It is not
+/// rewritten while at least half of its changes are still valid, for example when instances are only added: that would
+/// save little.
 const SLACK_BYTES: u64 = 4 << 20;
-/// Pause after an error of the disk, ms.
+/// Retry delay after a disk error, in milliseconds.
 const AGAIN_MS: u64 = 10_000;
-/// Saved records older than this are ignored, ms.
+/// Maximum age of saved records, in milliseconds. Older ones are ignored.
 const AWAY_MAX_MS: u64 = 600_000;
 
-/// Changes saved by the last run, in order. Empty once they were restored or have become useless.
+/// Changes saved by the previous run, in order. Empty once they were restored or have become obsolete.
 pub(super) type LastKnown = std::collections::VecDeque<Batch>;
 
-/// Writes the file.
+/// Writes this node's records to the file.
 #[derive(Debug)]
 pub(super) struct Keeper {
     path: PathBuf,
@@ -54,14 +54,14 @@ pub(super) struct Keeper {
     file: Option<FrameFile>,
     /// The run of this node whose changes are in the file.
     of: Option<Origin>,
-    /// All its changes up to this revision are in the file.
+    /// The file contains all changes of that run up to this revision.
     known: Revision,
     /// Size of the file after the last rewrite, in bytes.
     whole_bytes: u64,
     /// Number of changes in the file that were written by this run.
     changes: usize,
-    /// The file is rewritten at this time at the latest, monotonic ms. The saved changes of the last run are no longer
-    /// needed then.
+    /// Deadline for rewriting the file, in monotonic milliseconds. The saved changes of the previous run are no longer
+    /// needed by then.
     anew_ms: u64,
     failed: bool,
 }
@@ -116,7 +116,7 @@ impl Keeper {
         (keeper, found)
     }
 
-    /// Writes all changes that the file lacks. Blocks.
+    /// Writes all changes that are missing from the file. Blocks.
     fn round(&mut self, node: &Discovery) {
         let kept = match self.write(node) {
             Ok(()) => {
@@ -164,7 +164,7 @@ impl Keeper {
         loop {
             let known = self.known;
             let Some(batch) = node.with_registry(|registry, _| registry.batch(known, BATCH_COUNT)) else {
-                // Removals that the file lacks have been forgotten.
+                // The registry no longer remembers some removals that are missing from the file.
                 file = self.write_anew(node)?;
                 break;
             };
@@ -204,7 +204,7 @@ impl Keeper {
     }
 }
 
-/// The highest stamp that the last run has given to an operation; 0 if there are no saved records.
+/// The highest stamp that the previous run assigned to an operation; 0 if there are no saved records.
 pub(super) fn newest_record(last_known: &LastKnown) -> u64 {
     let deltas = last_known.iter().flat_map(|batch| &batch.deltas);
     let written = deltas.filter_map(|delta| delta.written.as_ref());
@@ -248,7 +248,7 @@ impl Discovery {
         }
     }
 
-    /// Writes all changes that the file lacks, if there are any. Blocks.
+    /// Writes all changes that are missing from the file, if there are any. Blocks.
     pub(super) fn keep_now(&self) {
         let mut keeper = self.lock_keeper();
         if keeper.is_due(self) {
@@ -256,8 +256,8 @@ impl Discovery {
         }
     }
 
-    /// Restores a part of the saved records once it is certain that no other node can provide them. True if more are
-    /// left.
+    /// Restores a portion of the saved records once it is certain that no other node can provide them. Returns true if
+    /// more remain.
     pub(super) fn take_back(shared: &mut DiscoveryState, now_ms: u64) -> bool {
         if shared.last_known.is_empty() || shared.distro.is_loading() {
             return false;

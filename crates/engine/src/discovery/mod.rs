@@ -10,18 +10,18 @@
 //!                                                          └─ events ──▶ push
 //! ```
 //!
-//! **The lock is shared by all clients, so nothing may wait while holding it.** A single operation takes microseconds.
-//! Work on many items releases the lock every few milliseconds. An answer to a query is rendered without the lock
-//! (`reading`) and then cached for all readers (`answers`).
+//! **The lock is shared by all clients, so no code may block while holding it.** A single operation takes microseconds.
+//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`reading`)
+//! and then cached for all readers (`answers`).
 //!
 //! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
 //! ([`InstanceOperation`]) is forwarded to the node that is responsible for the service (`forward`). If that node does
-//! not answer within two seconds, this node executes the write itself. If both have executed it, their records say the
-//! same. The responsible node refuses a write that arrives later or after a newer one (`network`), so a delayed
-//! registration cannot undo a deregistration.
+//! not respond within two seconds, this node executes the write locally. If both have executed it, their records are
+//! equivalent. The responsible node rejects a write that arrives after that timeout or after a newer write (`network`),
+//! so a delayed registration cannot undo a deregistration.
 //!
-//! This module does not know the parameters of requests (`service`, `http`, `grpc`), who subscribes to what (`push`),
-//! or which of several records of an instance is valid (`naming`).
+//! This module does not handle request parameters (`service`, `http`, `grpc`), subscriptions (`push`), or the choice
+//! among several records of an instance (`naming`).
 
 mod answers;
 pub mod forward;

@@ -1,9 +1,9 @@
-//! Communication of the registry with its peers: replication streams, and operations forwarded to the responsible node.
+//! Peer communication of the registry: replication streams, and operations forwarded to the responsible node.
 //!
-//! **Late operations are not executed.** When a forwarded operation has been on its way for [`FORWARD_WITHIN`], its
-//! sender has executed it itself, and the client may already have reversed it. The receiver therefore refuses it. It
-//! determines the age by the logical clock that nodes share, and also checks that this process was not suspended. An
-//! operation is refused as well if a newer record of the same instance exists.
+//! **Late operations are not executed.** Once a forwarded operation has been in flight for [`FORWARD_WITHIN`], its
+//! sender has executed it locally, and the client may already have reverted it. The receiver therefore rejects it. It
+//! determines the age from the logical clock that nodes share, and also checks that this process was not suspended. An
+//! operation is also rejected if a newer record of the same instance exists.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -20,9 +20,9 @@ use crate::cluster::{Link, LinkId, LinkKind, LinkService, Malformed};
 use domain::distro::Message;
 use domain::naming::{Batch, Stamp};
 
-/// Time limit for the answer to a forwarded operation. After it the operation is executed on this node.
+/// Timeout for the response to a forwarded operation, after which the operation is executed locally.
 pub(super) const FORWARD_WITHIN: Duration = Duration::from_secs(2);
-/// Maximum number of forwarded operations that wait for an answer. Beyond it operations are executed on this node.
+/// Maximum number of forwarded operations awaiting a response. Above it, operations are executed locally.
 const WAITING_MAX: usize = 65_536;
 
 /// Operations that were forwarded to other nodes.
@@ -46,7 +46,8 @@ impl Forwards {
         self.lock().links.insert(peer.0, link);
     }
 
-    /// A stream was closed. Operations sent on it get no answer, so their callers are woken at once.
+    /// Called when a stream was closed. Operations sent on it will get no response, so their callers are woken
+    /// immediately.
     fn closed(&self, peer: NodeId, link: LinkId) {
         let mut waiting = self.lock();
         if waiting.links.get(&peer.0).is_some_and(|open| open.id() == link) {
@@ -106,13 +107,13 @@ impl Forwards {
         }
     }
 
-    /// Number of forwarded operations that wait for an answer.
+    /// Number of forwarded operations awaiting a response.
     pub(super) fn under_way(&self) -> usize {
         self.lock().requests.len()
     }
 }
 
-/// A forwarded operation. Dropping it discards the answer, for example when the client has closed its connection.
+/// A forwarded operation. Dropping it discards the response, for example when the client has closed its connection.
 struct PendingForward<'a> {
     forwards: &'a Forwards,
     id: u64,
@@ -126,10 +127,10 @@ impl Drop for PendingForward<'_> {
 }
 
 impl Discovery {
-    /// Executes an operation on the responsible node, or on this one if that node does not answer within two seconds.
+    /// Executes an operation on the responsible node, or locally if that node does not respond within two seconds.
     ///
     /// # Cancel safety
-    /// If the future is dropped, the operation may be executed all the same; its result is discarded.
+    /// If the future is dropped, the operation may still be executed; its result is discarded.
     pub async fn handle(&self, operation: InstanceOperation) -> OperationResult {
         let (to, asked, above) = self.route(&operation);
         if to == self.node() {
@@ -139,7 +140,7 @@ impl Discovery {
             return self.execute(operation);
         };
         let answer = tokio::time::timeout(FORWARD_WITHIN, &mut under_way.answered).await;
-        // An answer that arrives later is ignored.
+        // A response that arrives later is ignored.
         drop(under_way);
         match answer {
             Ok(Ok(done)) if done != OperationResult::NotHere => done,
@@ -147,8 +148,8 @@ impl Discovery {
         }
     }
 
-    /// Sends the messages of the protocol in their order. A stream whose queue is full is closed. The next one
-    /// continues from what the peer has confirmed.
+    /// Sends the queued protocol messages in order. A stream whose queue is full is closed. The next stream resumes
+    /// from what the peer has acknowledged.
     pub(super) fn send_out(&self, shared: &mut DiscoveryState) {
         // Peers that need the same changes share one batch, which is encoded once.
         let mut encoded: Vec<(Arc<Batch>, Bytes)> = Vec::new();
@@ -192,8 +193,8 @@ impl Discovery {
 
     fn on_forwarded(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed> {
         match wire::decode_forward(frame).map_err(|error| Malformed(error.to_string()))? {
-            // A kind of message that only newer versions know. The sender gets no answer and executes the operation
-            // itself.
+            // A message kind that only newer versions know. The sender gets no response and executes the operation
+            // locally.
             None => {}
             Some(Frame::Reply(mut reply)) => {
                 let record = reply.record.take();
@@ -225,8 +226,8 @@ impl Discovery {
         let mut shared = self.lock();
         let this = &mut *shared;
         if !this.distro.on_connected(self.now_ms(), &this.registry, peer.0) {
-            // The stream may have been opened before this node was told the members. If it stayed open, its messages
-            // would be ignored until the peer gives it up. After reconnecting, they are handled from the first one on.
+            // The stream may have been opened before this node learned the membership. If it stayed open, its messages
+            // would be ignored until the peer abandons it. After a reconnect, all messages are handled.
             return link.close();
         }
         this.links.insert(peer.0, link);
@@ -250,7 +251,7 @@ impl Discovery {
 pub struct LinkEnd(Weak<Discovery>);
 
 impl LinkEnd {
-    /// The handler for a registry.
+    /// Creates the handler for a registry.
     pub fn of(discovery: &Arc<Discovery>) -> Arc<LinkEnd> {
         Arc::new(LinkEnd(Arc::downgrade(discovery)))
     }
@@ -301,7 +302,7 @@ mod tests {
         assert_eq!(forwards.under_way(), 1);
         drop(under_way);
         assert_eq!(forwards.under_way(), 0);
-        // The answer arrives all the same.
+        // The response still arrives.
         let reply = Reply {
             id: 7,
             done: OperationResult::Yes,

@@ -1,4 +1,4 @@
-//! The registry of this node behind its lock, with timers.
+//! This node's registry, with its lock and timers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -31,54 +31,54 @@ use domain::seeded::{self, Bug};
 
 /// Interval at which timers and the replication protocol are run.
 const TICK: Duration = Duration::from_millis(100);
-/// The same while there is nothing to do. It is shorter than [`FORWARD_WITHIN`], after which this process counts as
-/// suspended.
+/// Tick interval while idle. It is shorter than [`FORWARD_WITHIN`], after which this process is considered suspended.
 const REST: Duration = Duration::from_millis(500);
-/// Changes in quick succession are sent together after this time; a single change is sent at once. Each message costs a
+/// Changes in quick succession are batched for this long; a single change is sent immediately. Each message costs a
 /// wake-up and a system call at both ends, 15 µs in total. Sending every millisecond would cost more than the content
-/// of the messages. Twice this time would save only 3 % of a registration's CPU, and delay each change.
+/// of the messages. Doubling this delay would save only 3% of a registration's CPU time, and delay each change.
 const GATHER: Duration = Duration::from_millis(10);
-/// Interval between sweeps of two buckets for empty services, ms. All buckets are swept within 10 s.
+/// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
+/// 10 s.
 const SWEEP_MS: u64 = 10_000 / BUCKETS as u64;
-/// Maximum number of buckets swept at once after a pause.
+/// Maximum number of buckets swept in one step after a pause.
 const SWEEP_COUNT: u64 = 16;
-/// If this process was suspended for this time, other nodes may have dropped its records, ms.
+/// Duration of a suspension after which other nodes may have dropped this node's records, in milliseconds.
 const GIVEN_UP_MS: u64 = GRACE_MS - 5_000;
 
-/// Called with the events of each change, in order. It is called under the lock, so it must return at once.
+/// Called with the events of each change, in order. It is called under the lock, so it must not block.
 pub type OnEvents = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
 
-/// Reads everything about naming from the replicated state. Blocks.
+/// Reads all naming data from the replicated state. Blocks.
 pub type Rows = Box<dyn Fn() -> Result<Vec<Replicated>> + Send + Sync>;
 
-/// Closes the connections of all clients, because this node has lost their registrations.
+/// Closes all client connections, because this node has lost their registrations.
 pub type HangUp = Box<dyn Fn() + Send + Sync>;
 
 /// Arguments of [`Discovery::open`].
 pub struct DiscoveryParts {
-    /// Id of this node.
+    /// ID of this node.
     pub node: u64,
-    /// The data folder. It contains the high-water mark of stamps.
+    /// The data directory. It contains the high-water mark of stamps.
     pub folder: PathBuf,
     /// Receives events.
     pub on_events: OnEvents,
     /// Reads the replicated state.
     pub rows: Rows,
-    /// Limits the memory of instances and rendered answers.
+    /// Limits the memory of instances and cached responses.
     pub capacity: Arc<Capacity>,
 }
 
-/// Whether readers may be answered.
+/// Whether the registry is ready to serve reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Readiness {
-    /// Yes.
+    /// Reads can be served.
     Ready,
     /// The registry is still loading from other nodes or from the disk.
     Loading,
     /// Clients of the previous run have not had time yet to register again.
     AwaitingClients,
-    /// As [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
-    /// instances can be answered. A service without any may have instances that are not back yet
+    /// Like [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
+    /// instances can be served. An empty service may have instances that have not registered again yet
     /// ([`Discovery::readiness_of`]).
     Provisional,
 }
@@ -98,22 +98,22 @@ pub struct Discovery {
     keeper: Mutex<Keeper>,
     capacity: Arc<Capacity>,
     node: u64,
-    /// When timers were last run, monotonic ms.
+    /// When timers were last run, in monotonic milliseconds.
     ticked_ms: AtomicU64,
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
     pub(super) forwards: Forwards,
-    /// Held while an answer is rendered that takes milliseconds.
+    /// Held while rendering a response that takes milliseconds.
     pub(super) long_jobs: Mutex<()>,
-    /// True once readers may be answered. It stays true unless the registry has to restart.
+    /// True once reads can be served. It stays true unless the registry has to restart.
     ready: AtomicBool,
-    /// False while an operator has disabled the expiry of instances without beats.
+    /// False while an operator has disabled the expiry of instances without heartbeats.
     expires: AtomicBool,
-    /// True if the file on the disk says that clients will return after a restart, or is being written to say so.
+    /// True if the file on disk records that clients will return after a restart, or is being updated to record it.
     marked: AtomicBool,
 }
 
-/// Everything that the lock protects.
+/// The state protected by the registry lock.
 pub(super) struct DiscoveryState {
     pub(super) registry: Registry,
     pub(super) distro: Distro,
@@ -151,8 +151,9 @@ impl DiscoveryState {
     }
 
     /// True if this node's record of an instance may be older than that of another node. This happens after all nodes
-    /// were restarted together and have restored their saved records. A light beat would then confirm the old record
-    /// above the newer one. It is treated as unknown instead, and the client registers again with complete data.
+    /// were restarted together and have restored their saved records. A light heartbeat would then make the old record
+    /// override the newer one. The instance is treated as unknown instead, and the client registers again with complete
+    /// data.
     fn may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
         let outdated = |origin: Origin| origin != self.registry.me() && !self.distro.hears(origin);
         !self.is_alone()
@@ -168,7 +169,7 @@ impl DiscoveryState {
         responsible(service, self.distro.living()).unwrap_or(self.registry.me().node)
     }
 
-    /// Removes empty services and unused answers, a few buckets at a time.
+    /// Removes empty services and unused cached responses, a few buckets at a time.
     fn sweep(&mut self, now_ms: u64) {
         let due = now_ms.saturating_sub(self.swept_ms) / SWEEP_MS;
         if due == 0 {
@@ -193,30 +194,29 @@ impl fmt::Debug for Discovery {
     }
 }
 
-/// Numbers for metrics.
+/// Registry statistics for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
     /// Number of known services.
     pub services: usize,
     /// Number of records written by this node.
     pub own_records: usize,
-    /// Number of copies of other nodes' records.
+    /// Number of records replicated from other nodes.
     pub copies: usize,
-    /// Memory of all instances, in bytes.
+    /// Memory used by all instances, in bytes.
     pub registry_bytes: usize,
-    /// Memory that is left for new instances, in bytes.
+    /// Remaining memory budget for new instances, in bytes.
     pub room_bytes: usize,
-    /// Size of rendered answers, in bytes.
+    /// Size of cached responses, in bytes.
     pub answer_bytes: usize,
-    /// Number of forwarded operations that wait for an answer.
+    /// Number of forwarded operations awaiting a response.
     pub forwarded: usize,
-    /// Numbers of the replication protocol.
+    /// Statistics of the replication protocol.
     pub distro: Sizes,
 }
 
 impl Discovery {
-    /// Opens the registry. It stays in its loading phase until it has been told the members of the cluster. Blocks for
-    /// the disk.
+    /// Opens the registry. It stays in its loading phase until the cluster membership is set. Blocks on disk I/O.
     ///
     /// # Errors
     /// The high-water mark cannot be written, or the replicated state cannot be read.
@@ -233,7 +233,8 @@ impl Discovery {
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // Higher than that of every previous run, because the high-water mark was above all stamps that they drew.
+            // Higher than that of every previous run, because the high-water mark was above all stamps that those runs
+            // assigned.
             boot: floor,
         };
         let members = BTreeSet::new();
@@ -290,22 +291,23 @@ impl Discovery {
         let _first = self.hub.set(links);
     }
 
-    /// Sets how connections of clients are closed when the registry has to restart. Only the first call has an effect.
+    /// Sets the callback that closes client connections when the registry has to restart. Only the first call has an
+    /// effect.
     pub fn set_hang_up(&self, hang_up: HangUp) {
         let _first = self.hang_up.set(hang_up);
     }
 
-    /// Id of this node.
+    /// ID of this node.
     pub(super) fn node(&self) -> u64 {
         self.node
     }
 
-    /// Monotonic time of the registry, ms.
+    /// Monotonic time of the registry, in milliseconds.
     pub fn now_ms(&self) -> u64 {
         BEGINNING_MS + millis(clock::now() - self.started)
     }
 
-    /// Changes the registry and passes on the resulting events.
+    /// Updates the registry and publishes the resulting events.
     pub fn update<T>(&self, change: impl FnOnce(&mut Registry, u64) -> T) -> T {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
@@ -314,13 +316,13 @@ impl Discovery {
         done
     }
 
-    /// Calls `read` with the registry and the time in ms, while the registry is locked.
+    /// Calls `read` with the locked registry and the time in milliseconds.
     pub fn with_registry<T>(&self, read: impl FnOnce(&Registry, u64) -> T) -> T {
         let shared = self.lock();
         read(&shared.registry, self.now_ms())
     }
 
-    /// Executes an operation on this node, whichever node is responsible.
+    /// Executes an operation locally, regardless of which node is responsible.
     pub fn execute(&self, operation: InstanceOperation) -> OperationResult {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
@@ -354,8 +356,8 @@ impl Discovery {
         }
     }
 
-    /// As [`Discovery::execute`], for an operation forwarded by another node. `None` if this process was suspended for
-    /// so long that the other node may have executed the operation itself.
+    /// Like [`Discovery::execute`], for an operation forwarded by another node. `None` if this process was suspended
+    /// for so long that the other node may have executed the operation itself.
     pub(super) fn execute_in_time(&self, request: Request) -> Option<Reply> {
         let Request {
             id,
@@ -379,14 +381,14 @@ impl Discovery {
             let (done, record) = (OperationResult::NotHere, None);
             return Some(Reply { id, done, record });
         }
-        // Only one record can be returned with the answer. The rare operations that change several, such as a move to
-        // another cluster, return the new one; the others arrive by replication.
+        // The response can carry only one record. The rare operations that change several, such as a move to another
+        // cluster, return the new one; the others arrive by replication.
         let place = places.into_iter().next();
         let (service, endpoint) = (
             operation.service.clone(),
             place.unwrap_or_else(|| operation.endpoint.clone()),
         );
-        // Most beats change nothing, so no record has to be returned.
+        // Most heartbeats change nothing, so no record has to be returned.
         let known = match operation.what {
             OperationKind::Beat { .. } => Some(registry.newest()),
             OperationKind::Register { .. }
@@ -401,15 +403,15 @@ impl Discovery {
         Some(Reply { id, done, record })
     }
 
-    /// Applies a record returned by the node that executed an operation. Readers of this node then see the change
-    /// before the client gets its answer.
+    /// Applies a record returned by the node that executed an operation. Readers on this node then see the change
+    /// before the client gets its response.
     pub(super) fn apply_record(&self, origin: Origin, record: Delta) {
         let mut shared = self.lock();
         shared.registry.apply_record(self.now_ms(), origin, record);
         self.publish_events(&mut shared);
     }
 
-    /// Time since timers were last run, ms.
+    /// Time since timers were last run, in milliseconds.
     fn late_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.ticked_ms.load(Ordering::Acquire))
     }
@@ -423,8 +425,8 @@ impl Discovery {
         self.late_ms(self.now_ms()) > bound_ms
     }
 
-    /// The node that must execute an operation, this node's logical time, and the highest stamp that it knows of the
-    /// instance.
+    /// Returns the node that must execute an operation, this node's logical time, and the highest stamp that this node
+    /// knows for the instance.
     pub(super) fn route(&self, operation: &InstanceOperation) -> (u64, Stamp, Stamp) {
         let shared = self.lock();
         let registry = &shared.registry;
@@ -447,8 +449,8 @@ impl Discovery {
         self.lock().distro.living().collect()
     }
 
-    /// The member reported to operators as responsible for an HTTP client, given as `ip:port`. This exists for the API
-    /// of Nacos only: operations are distributed by service.
+    /// The member reported to operators as responsible for an HTTP client, given as `ip:port`. This exists only for
+    /// Nacos API compatibility: operations are distributed by service.
     pub fn responsible_for_client(&self, client: &str) -> u64 {
         self.responsible(&ServiceKey::new(&NamespaceId::default(), "", client))
     }
@@ -458,7 +460,7 @@ impl Discovery {
         self.responsible(service) == self.node
     }
 
-    /// Whether readers may be answered. An incomplete registry must not report a service as empty.
+    /// Whether reads can be served. An incomplete registry must not report a service as empty.
     pub fn readiness(&self) -> Readiness {
         if self.ready.load(Ordering::Acquire) || seeded::has(Bug::EmptyAtOnce) {
             return Readiness::Ready;
@@ -470,7 +472,7 @@ impl Discovery {
         readiness
     }
 
-    /// Whether readers of a service may be answered. Never [`Readiness::Provisional`].
+    /// Whether reads of a service can be served. Never [`Readiness::Provisional`].
     pub fn readiness_of(&self, service: &ServiceKey) -> Readiness {
         match self.readiness() {
             Readiness::Provisional => {
@@ -485,7 +487,7 @@ impl Discovery {
         }
     }
 
-    /// Sets the members of the cluster, as in the configuration of raft.
+    /// Sets the members of the cluster, as in the raft configuration.
     pub fn set_members(&self, members: BTreeSet<u64>) {
         let mut shared = self.lock();
         shared.distro.set_members(members.iter().copied());
@@ -499,7 +501,7 @@ impl Discovery {
         self.changed.notify_one();
     }
 
-    /// Numbers for metrics.
+    /// Returns statistics for metrics.
     pub fn figures(&self) -> Figures {
         let shared = self.lock();
         let registry = &shared.registry;
@@ -515,8 +517,8 @@ impl Discovery {
         }
     }
 
-    /// Sets whether instances without beats become unhealthy and are removed on this node. Enabling it restarts all
-    /// deadlines.
+    /// Sets whether instances without heartbeats become unhealthy and are removed on this node. Enabling expiry resets
+    /// all deadlines.
     pub fn set_expiry(&self, expires: bool) {
         let before = self.expires.swap(expires, Ordering::AcqRel);
         if expires && !before {
@@ -551,7 +553,7 @@ impl Discovery {
         }
     }
 
-    /// True if no timer runs: this node knows no instances, and no other nodes. The first instance wakes it.
+    /// True if no timer is needed: this node knows no instances and no other nodes. The first instance wakes the task.
     fn rests(&self) -> bool {
         let shared = self.lock();
         let registry = &shared.registry;
@@ -563,7 +565,7 @@ impl Discovery {
             && !self.marked.load(Ordering::Relaxed)
     }
 
-    /// Runs the timers and sends what is due.
+    /// Runs the timers and sends the messages that are due.
     pub(super) fn turn(&self) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
@@ -573,7 +575,7 @@ impl Discovery {
         let this = &mut *shared;
         this.registry.set_bytes_max(self.capacity.registry_bytes_max());
         if !self.expires.load(Ordering::Acquire) || seeded::has(Bug::DeadStay) {
-            // Instances stay, while tombstones and what is kept for returning clients end as always.
+            // Instances do not expire, but tombstones and data retained for returning clients expire as usual.
             this.registry.renew_deadlines(now_ms);
         }
         let more_rings = this.registry.tick(now_ms);
@@ -599,8 +601,8 @@ impl Discovery {
     }
 
     /// Handles a suspension of this process. Forwarded operations that arrived in the meantime are dropped. If other
-    /// nodes may have dropped this node's records, the registry restarts (true), and clients register again as after a
-    /// restart of the server.
+    /// nodes may have dropped this node's records, restarts the registry and returns true; clients then register again
+    /// as after a server restart.
     fn woke_late(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
         tracing::warn!(
             late_ms,
@@ -610,9 +612,9 @@ impl Discovery {
         if let Some(links) = self.hub.get() {
             links.reset(LinkKind::Forward);
         }
-        // Without other members nobody can have dropped the records.
+        // Without other members, no node can have dropped the records.
         if late_ms <= GIVEN_UP_MS || shared.is_alone() {
-            // Beats could not be received during the suspension.
+            // Heartbeats could not be received during the suspension.
             shared.registry.renew_deadlines(now_ms);
             return false;
         }
@@ -624,7 +626,8 @@ impl Discovery {
             links.reset(LinkKind::Distro);
         }
         self.ready.store(false, Ordering::Release);
-        // Lists must continue above all stamps of this run, as after a restart. Stamps of operations continue normally.
+        // List stamps must continue above all stamps of this run, as after a restart. Operation stamps continue
+        // normally.
         let times = shared.registry.times(now_ms);
         let boot = times.lists.0;
         let me = Origin {
@@ -675,13 +678,13 @@ impl Discovery {
         self.lock_reserve().renew(known);
     }
 
-    /// Writes everything that the next run needs. To be called when no more changes can happen. Blocks.
+    /// Persists the state that the next run needs. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
         self.lock_reserve().settle(self.restart_info());
         self.keep_now();
     }
 
-    /// Passes on events and wakes the sending task.
+    /// Publishes events and wakes the sending task.
     pub(super) fn publish_events(&self, shared: &mut DiscoveryState) {
         let events = shared.registry.take_events();
         if events.is_empty() {
@@ -694,8 +697,8 @@ impl Discovery {
             }
         }
         (self.on_events)(events);
-        // The first instance ever is noted on the disk, because its client will return after a restart. Without this note,
-        // the next run would at once report the service as empty.
+        // The very first instance is recorded on disk, because its client will return after a restart. Otherwise the
+        // next run would immediately report the service as empty.
         if !self.marked.load(Ordering::Relaxed) {
             self.wake();
         }
@@ -724,7 +727,7 @@ impl Discovery {
 }
 
 fn millis(duration: Duration) -> u64 {
-    // Cannot overflow before 500 million years.
+    // Cannot overflow for 500 million years.
     duration.as_millis() as u64
 }
 
@@ -784,7 +787,7 @@ fn execute(
             }
             OperationResult::Yes
         }
-        // Persistent instances have no beats. (A light beat is answered as "not found", as Nacos does.)
+        // Persistent instances have no heartbeats. (A light heartbeat gets "not found", as in Nacos.)
         OperationKind::Beat { full: Some(_) }
             if registry.kind(&service) == Some(Kind::Persistent)
                 && registry

@@ -1,5 +1,6 @@
-//! Answers to readers and subscribers. Only looking up an answer, or the data for it, needs the lock. Rendering takes
-//! milliseconds for a large service and is done without it, so that it delays only its own reader.
+//! Responses to readers and subscribers. Only the lookup of a response, or of its source data, needs the lock.
+//! Rendering takes milliseconds for a large service and is done without the lock, so that it delays only its own
+//! reader.
 
 use std::sync::PoisonError;
 
@@ -14,11 +15,12 @@ use domain::model::ServiceKey;
 use domain::naming::{Filter, Stamp};
 use domain::seeded::{self, Bug};
 
-/// Time for which [`Bug::EmptyAtOnce`] shows no instances, ms. Longer than it takes to load them from other nodes.
+/// How long [`Bug::EmptyAtOnce`] returns no instances, in milliseconds. This is longer than it takes to load them from
+/// other nodes.
 const EMPTY_MS: u64 = 3_000;
 
 impl DiscoveryState {
-    /// The stored answer or the job to render it, with the stamp of the state that it shows.
+    /// Returns the cached response or the job to render it, with the stamp of the state that it reflects.
     fn find(
         &mut self,
         now_ms: u64,
@@ -37,20 +39,20 @@ impl DiscoveryState {
 }
 
 impl Discovery {
-    /// The answer to a reader, in the JSON of nacos-protocol.md, "The JSON of a service". Stored bytes are returned
-    /// while nothing changes.
+    /// Returns the response to a query, in the JSON format of nacos-protocol.md, "The JSON of a service". Cached bytes
+    /// are returned while the service is unchanged.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Bytes {
         self.list(service, filter, form).into_bytes()
     }
 
-    /// As [`Discovery::query`], without copying a large list for gRPC.
+    /// Like [`Discovery::query`], without copying a large list for gRPC.
     pub fn list(&self, service: &ServiceKey, filter: &Filter, form: Form) -> SharedJson {
         let (_, found) = self.lock().find(self.now_ms(), service, filter, form);
         self.made(found)
     }
 
-    /// The first answer to a new subscriber, and the stamp of the state that it shows. The stamp in the answer is
-    /// raised above any that the subscriber may have received from another node.
+    /// Returns the first response to a new subscriber, and the stamp of the state that it reflects. The stamp in the
+    /// response is raised above any that the subscriber may have received from another node.
     pub fn first_answer(&self, service: &ServiceKey, filter: &Filter, form: Form) -> (Stamp, SharedJson) {
         let (state, found) = {
             let mut shared = self.lock();
@@ -61,7 +63,7 @@ impl Discovery {
         (state, self.made(found))
     }
 
-    /// The answer to a subscriber that has received the state `known`; `None` if nothing has changed since.
+    /// Returns the update for a subscriber that has received the state `known`; `None` if nothing has changed since.
     pub fn news(
         &self,
         service: &ServiceKey,
@@ -88,13 +90,13 @@ impl Discovery {
         Some((state, self.made(found)))
     }
 
-    /// Services whose lists have at least [`super::WIDE_BYTES`], with that size. A list is only known once a client of this
-    /// node has read it.
+    /// Services whose instance lists are at least [`super::WIDE_BYTES`], with their sizes. A size is only known once a
+    /// client of this node has read the list.
     pub fn wide_services(&self) -> Vec<(ServiceKey, usize)> {
         self.lock().answers.wide.all()
     }
 
-    /// The answer, rendered without the lock if necessary. Two callers at the same moment may both render it.
+    /// Returns the response, rendering it without the lock if necessary. Two concurrent callers may both render it.
     fn made(&self, found: AnswerLookup) -> SharedJson {
         let job = match found {
             AnswerLookup::Ready(json) => return json,
@@ -108,8 +110,8 @@ impl Discovery {
         json
     }
 
-    /// Renders a large answer. Only one is rendered at a time: any number of clients that read large services with
-    /// different filters occupy a single processor, and the other worker threads remain free.
+    /// Renders a large response, one at a time. Any number of clients that read large services with different filters
+    /// thus occupy a single CPU, and the other worker threads remain free.
     fn make_in_turn(&self, job: Job) -> SharedJson {
         let _turn = self.long_jobs.lock().unwrap_or_else(PoisonError::into_inner);
         let meanwhile = self.lock().answers.made_meanwhile(&job);
@@ -129,7 +131,7 @@ impl Discovery {
     }
 }
 
-/// True if the runtime can move other tasks of this thread to another one.
+/// True if the runtime can move this thread's other tasks to another thread.
 fn on_a_worker() -> bool {
     let runtime = Handle::try_current();
     runtime.is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)

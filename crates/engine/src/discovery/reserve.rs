@@ -1,43 +1,43 @@
-//! The high-water mark of stamps on the disk. It guarantees that stamps keep rising after a restart.
+//! The on-disk high-water mark of stamps. It guarantees that stamps keep increasing after a restart.
 
 use storage::{Watermark, WatermarkFile};
 
-/// Distance by which the mark is set ahead of the logical clock, ms.
+/// How far the mark is set ahead of the logical clock, in milliseconds.
 const AHEAD_MS: u64 = 60_000;
-/// The mark is raised when the clock is closer to it than this, ms.
+/// The mark is raised when the clock is within this many milliseconds of it.
 const RENEW_MS: u64 = 30_000;
-/// The offset of the clock for operations from the wall clock is written again when it has changed by more than this,
-/// ms.
+/// The offset between the operation clock and the wall clock is written again when it has changed by more than this
+/// many milliseconds.
 const MOVED_MS: u64 = 500;
 
-/// What the previous run has left.
+/// State recovered from the previous run.
 #[derive(Debug)]
 pub(super) struct Left {
     /// Writes the mark of this run.
     pub(super) reserve: Reserve,
-    /// First stamp of lists: the wall clock or the mark, whichever is higher.
+    /// First list stamp: the wall clock or the mark, whichever is higher.
     pub(super) floor: u64,
-    /// First stamp of operations, as if their clock had continued to run.
+    /// First operation stamp, as if the operation clock had kept running.
     pub(super) records_floor: u64,
     /// True if clients of the previous run are expected to register again.
     pub(super) held: bool,
-    /// Time since the end of the previous run by the wall clock, accurate to a minute, ms.
+    /// Wall-clock time since the previous run ended, in milliseconds, accurate to a minute.
     pub(super) away_ms: u64,
 }
 
-/// What the next run needs to know.
+/// State that is persisted for the next run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RestartInfo {
-    /// Present time of the clock for lists.
+    /// Current time of the list clock.
     pub(super) lists_ms: u64,
-    /// Lead of the clock for operations over the wall clock, ms. It arises if other nodes' clocks are ahead or this one
-    /// was set back.
+    /// How far the operation clock is ahead of the wall clock, in milliseconds. This happens if other nodes' clocks are
+    /// ahead or the local one was set back.
     pub(super) ahead_ms: u64,
-    /// True if this node holds instances that clients will register again.
+    /// True if this node has instances that clients will register again.
     pub(super) in_use: bool,
 }
 
-/// The content of the file, and when it has to be replaced.
+/// Tracks the content of the watermark file, and when it has to be rewritten.
 #[derive(Debug)]
 pub(super) struct Reserve {
     file: WatermarkFile,
@@ -51,7 +51,7 @@ impl Reserve {
     /// Reads the mark of the previous run and writes a higher one for this run. Blocks.
     ///
     /// # Errors
-    /// The operating system refuses to read or write the mark. A full volume is no error.
+    /// Reading or writing the mark failed with an I/O error. A full volume is not an error.
     pub(super) fn open(file: WatermarkFile, wall_ms: u64) -> Result<Left, storage::StorageError> {
         let last = match file.load() {
             Ok(last) => last.unwrap_or_default(),
@@ -75,7 +75,7 @@ impl Reserve {
             ..last
         };
         let stored = match file.store(stored) {
-            // The old mark is due for renewal, which is tried until there is room.
+            // The old mark is due for renewal, which is retried until there is free space.
             Err(error) if error.is_full() => Watermark { reserved: 0, ..last },
             written => written.map(|()| stored)?,
         };
@@ -93,15 +93,15 @@ impl Reserve {
         })
     }
 
-    /// True if the file has to be written again. A node that no longer holds any instances can wait with noting that
-    /// until the next regular write.
+    /// True if the file has to be rewritten. If the node no longer has any instances, recording that can wait until the
+    /// next regular write.
     pub(super) fn is_due(&self, known: RestartInfo) -> bool {
         known.lists_ms + RENEW_MS >= self.stored.reserved
             || (known.in_use && !self.stored.in_use)
             || known.ahead_ms.abs_diff(self.stored.ahead_ms) > MOVED_MS
     }
 
-    /// Lowers the mark to the last stamp at the end of a run. Otherwise every planned restart would move the clock
+    /// Lowers the mark to the last stamp at the end of a run. Otherwise every graceful restart would move the clock
     /// further ahead of the wall clock. Blocks.
     pub(super) fn settle(&mut self, known: RestartInfo) {
         // The clients may have been disconnected already. They return after the restart.
@@ -109,8 +109,8 @@ impl Reserve {
         self.write(known.lists_ms + 1, RestartInfo { in_use, ..known });
     }
 
-    /// Raises the mark. Blocks. If the disk fails, clients can still register, and writing is tried again. Stamps then
-    /// rise over a restart only if the wall clock does.
+    /// Raises the mark. Blocks. If the write fails, clients can still register, and the write is retried. Stamps then
+    /// increase across a restart only if the wall clock does.
     pub(super) fn renew(&mut self, known: RestartInfo) {
         self.write(known.lists_ms + AHEAD_MS, known);
     }

@@ -1,10 +1,9 @@
-//! Reads everything about naming from the replicated state: after a start, after a snapshot, and when the registry has
-//! to restart.
+//! Loads all naming data from the replicated state: at startup, after a snapshot, and when the registry has to restart.
 //!
-//! Reading depends on the disk, so it is done in a separate thread and without the registry's lock. In the meantime the
-//! applier continues to pass on changes, which may or may not be included in what is read. They are recorded and
-//! applied again afterwards. This is safe because each change contains the complete new value: the newest one wins, no
-//! matter how often older ones are repeated.
+//! Loading reads from disk, so it runs on a separate thread without the registry lock. In the meantime the applier
+//! continues to deliver changes, which may or may not be included in the loaded data. They are recorded and replayed
+//! afterwards. This is safe because each change contains the complete new value: the newest one wins, no matter how
+//! often older ones are repeated.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,17 +16,17 @@ use crate::clock;
 use crate::error::Result;
 use domain::naming::Replicated;
 
-/// Pause after a failed read.
+/// Retry delay after a failed read.
 const AGAIN: Duration = Duration::from_secs(1);
-/// Maximum number of changes recorded during a read. Beyond it the read is discarded and started again.
+/// Maximum number of changes recorded during a read. Above it, the read is discarded and restarted.
 const MISSED_MAX: usize = 10_000;
 
 /// Whether the registry contains the replicated state.
 #[derive(Debug)]
 pub(super) enum Fed {
-    /// It does.
+    /// The replicated state is loaded.
     Yes,
-    /// Everything has to be read.
+    /// The entire replicated state has to be read.
     No,
     /// A read is in progress. Contains the changes that have arrived since it began.
     Reading(Vec<Replicated>),
@@ -65,11 +64,11 @@ impl Discovery {
         self.publish_events(&mut shared);
     }
 
-    /// Reads the replicated state again after it was replaced as a whole. Blocks. Must be called from the thread that
-    /// calls [`Discovery::feed`].
+    /// Reloads the replicated state after it was replaced entirely. Blocks. Must be called from the thread that calls
+    /// [`Discovery::feed`].
     ///
     /// # Errors
-    /// The state cannot be read. Readers still see the previous content, and reading is tried again.
+    /// The state cannot be read. Readers still see the previous content, and the read is retried.
     pub fn reload(&self) -> Result<()> {
         let rows = (self.rows)();
         let mut shared = self.lock();

@@ -1,4 +1,4 @@
-//! A single node in virtual time.
+//! Tests of a single node in virtual time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -122,7 +122,7 @@ async fn answers_are_shared_until_something_changes() {
     let grpc = node.query(&service(), &filter, Form::Grpc);
     let name = |answer: &[u8]| serde_json::from_slice::<serde_json::Value>(answer).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
-    // A new subscriber gets the same with a higher stamp.
+    // A new subscriber gets the same response with a higher stamp.
     let raised = node.first_answer(&service(), &filter, Form::Http).1.into_bytes();
     assert!(stamp(&raised) > stamp(&first));
     let strip = |answer: &[u8]| {
@@ -331,7 +331,7 @@ async fn a_registration_stands_above_what_its_forwarder_knows() {
     );
 }
 
-/// The clusters in which an address is registered, and whether beats keep it alive.
+/// The clusters in which an address is registered, and whether heartbeats keep it alive.
 fn clusters(node: &Discovery) -> Vec<String> {
     let service = service();
     node.with_registry(|registry, _| {
@@ -359,11 +359,11 @@ async fn an_address_that_beats_is_in_one_cluster() {
         assert_eq!(node.execute(within(cluster, register())), OperationResult::Yes);
         assert_eq!(clusters(&node), ["a", cluster, "a"]);
     }
-    // A beat that was sent before does not register it again.
+    // A heartbeat that was sent earlier does not register the instance again.
     let full = Some(Arc::new(Instance::default()));
     node.execute(within("b", operation(OperationKind::Beat { full })));
     assert_eq!(clusters(&node), ["a", "c", "a"]);
-    // An instance that a connection keeps alive stays.
+    // An instance that is kept alive by a connection is not removed.
     node.update(|registry, now_ms| {
         let owner = domain::naming::Owner::Connection("one".into());
         let place = Endpoint::new("10.0.0.1", 80, "d");
@@ -425,7 +425,8 @@ async fn who_names_no_cluster_goes_from_where_it_is() {
     });
     node.execute(goes.clone());
     assert_eq!(clusters(&node), ["d"]);
-    // An instance that a connection keeps alive stays, even if another client sends beats for it and deregisters it.
+    // An instance that is kept alive by a connection is not removed, even if another client sends heartbeats for it and
+    // deregisters it.
     let in_d = |what| InstanceOperation {
         endpoint: Endpoint::new("10.0.0.1", 80, "d"),
         ..operation(what)
@@ -447,7 +448,7 @@ enum Kept {
     Old,
 }
 
-/// The instances of a service that the node lists `after` it was opened again, or why it gives no list.
+/// The number of instances that the node lists for a service, or its readiness if it cannot serve the list.
 async fn listed(node: &Arc<Discovery>) -> Result<usize, Readiness> {
     match node.readiness_of(&service()) {
         Readiness::Ready => {
@@ -459,7 +460,8 @@ async fn listed(node: &Arc<Discovery>) -> Result<usize, Readiness> {
     }
 }
 
-/// A run with two services of two instances each, of which the second service loses both; then the node is killed.
+/// Runs a node with two services of two instances each, removes both instances of the second service, and kills the
+/// node.
 async fn killed(folder: &std::path::Path) {
     let node = open(folder);
     let tasks = [
@@ -488,7 +490,7 @@ async fn killed(folder: &std::path::Path) {
     })
     .expect("of one kind");
     tokio::time::sleep(Duration::from_secs(60)).await;
-    // All instances without beats have expired; only that of the connection is left.
+    // All instances without heartbeats have expired; only the connection's instance remains.
     assert_eq!(listed(&node).await, Ok(1));
     for port in [80, 81] {
         said.service = service();
@@ -501,7 +503,7 @@ async fn killed(folder: &std::path::Path) {
     }
 }
 
-/// The node is stopped in order, but before any timer has fired.
+/// The node is stopped gracefully, but before any timer has fired.
 #[tokio::test(start_paused = true)]
 async fn what_was_said_last_before_a_stop_is_known_afterwards() {
     let folder = tempfile::tempdir().unwrap();
@@ -565,7 +567,7 @@ async fn a_lone_node_knows_after_a_restart_what_it_knew() {
         };
         assert_eq!(node.readiness(), Readiness::Provisional);
         assert_eq!(listed(&node).await, Ok(3));
-        // One sends light beats as before, one is deregistered, and one never returns.
+        // One instance keeps sending light heartbeats, one is deregistered, and one never returns.
         let beaten = node.execute(operation(OperationKind::Beat { full: None }));
         assert_eq!(beaten, OperationResult::Beat { interval_ms: 5_000 });
         let mut gone = operation(OperationKind::Deregister);
@@ -590,7 +592,7 @@ async fn a_lone_node_knows_after_a_restart_what_it_knew() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
-        // The file was rewritten in the meantime and contains only these.
+        // The file was rewritten in the meantime and contains only these instances.
         let node = open(folder.path());
         node.turn();
         assert_eq!(listed(&node).await, Ok(1));
@@ -658,8 +660,8 @@ async fn in_a_cluster_clients_are_waited_for_and_then_the_last_list_counts() {
     running.abort();
 }
 
-/// Another node that was restarted at the same time may hold a newer record of the instance. A light beat has no
-/// description of the instance; it would confirm the older record here above the newer one.
+/// Another node that was restarted at the same time may have a newer record of the instance. A light heartbeat carries
+/// no instance data; it would make the older local record override the newer one.
 #[tokio::test(start_paused = true)]
 async fn in_a_cluster_that_begins_a_beat_confirms_no_word_of_the_last_run() {
     let folder = tempfile::tempdir().unwrap();
@@ -734,7 +736,7 @@ async fn a_lone_node_that_stood_still_goes_on_where_it_was() {
         !hung_up.load(Relaxed),
         "nobody else could have given its clients up"
     );
-    // An instance without beats expires as usual.
+    // An instance without heartbeats expires as usual.
     tokio::time::sleep(Duration::from_secs(17)).await;
     assert_eq!(healthy(), None);
     running.abort();
@@ -765,7 +767,7 @@ async fn without_expiry_instances_stay_and_tombstones_end() {
 #[tokio::test(start_paused = true)]
 async fn what_is_applied_during_a_read_stands_above_it() {
     let folder = tempfile::tempdir().unwrap();
-    // The read has taken its data but is slow to return it; the applier continues in the meantime.
+    // The read has fetched its data but is slow to return it; the applier continues in the meantime.
     let (begun, begins) = std::sync::mpsc::sync_channel(1);
     let (goes_on, go_on) = std::sync::mpsc::sync_channel::<()>(1);
     let go_on = std::sync::Mutex::new(go_on);

@@ -1,33 +1,34 @@
-//! Services whose lists are too large for some SDKs, or nearly so. A list is never cut, so operators must know of them.
+//! Tracks services whose instance lists are close to or above the size limit of some SDKs. A list is never truncated,
+//! so operators must be warned.
 
 use std::collections::BTreeMap;
 
 use domain::model::ServiceKey;
 use domain::naming::{Registry, Stamp};
 
-/// From this size on, a list is reported. Several SDKs accept at most 4 MiB.
+/// Size at which an instance list is reported as oversized. Several SDKs accept at most 4 MiB.
 pub const WIDE_BYTES: usize = 3 << 20;
-/// Maximum number of services that are reported. Further ones are ignored.
+/// Maximum number of reported services. Additional ones are ignored.
 const SERVICES_MAX: usize = 20;
-/// A service that has changed is forgotten if no large list was rendered during this number of sweeps.
+/// A service that has changed is no longer reported if no oversized list was rendered for this many sweeps.
 const IDLE_SWEEPS: u8 = 3;
 
-/// The services of which this node has rendered a large list.
+/// The services for which this node has rendered an oversized list.
 #[derive(Debug, Default)]
 pub(super) struct WideServices(BTreeMap<ServiceKey, Wide>);
 
 #[derive(Debug)]
 struct Wide {
-    /// Size of the list.
+    /// Size of the list, in bytes.
     bytes: usize,
-    /// The state of the service that it shows.
+    /// Stamp of the service state that the list reflects.
     content: Stamp,
-    /// Number of sweeps since it was rendered.
+    /// Number of sweeps since the list was rendered.
     idle: u8,
 }
 
 impl WideServices {
-    /// A list was rendered. `is_whole` is true if no filter has left out instances.
+    /// Records that a list was rendered. `is_whole` is true if no filter has excluded instances.
     pub(super) fn note(&mut self, service: &ServiceKey, content: Stamp, bytes: usize, is_whole: bool) {
         if bytes < WIDE_BYTES {
             if is_whole {
@@ -45,7 +46,7 @@ impl WideServices {
         }
     }
 
-    /// Forgets services whose size is no longer known.
+    /// Removes services whose size is no longer known.
     pub(super) fn sweep(&mut self, registry: &Registry) {
         self.0.retain(|service, wide| {
             wide.idle = wide.idle.saturating_add(1);

@@ -1,7 +1,7 @@
 //! Encodes messages between registries as protobuf (proto/naming.proto), one message per frame.
 //!
-//! Decoding checks that all values are possible and limits memory in proportion to the size of the frame. It never
-//! panics. Whether a message makes sense at that moment is checked by the receiver.
+//! Decoding validates all values and limits memory use in proportion to the frame size. It never panics. The receiver
+//! checks whether a message is valid in the current protocol state.
 
 mod size;
 
@@ -18,13 +18,13 @@ use domain::naming::{
     BUCKETS, Batch, Body, Bucket, Delta, Instance, Kind, Origin, Owner, RecordKey, Revision, Stamp, Times,
 };
 
-/// Why a frame was rejected.
+/// Error when decoding a frame.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The frame is not valid protobuf.
     #[error("failed to decode service registry message: {0}")]
     Protobuf(#[from] prost::DecodeError),
-    /// The frame contains an impossible value.
+    /// The frame contains an invalid value.
     #[error("invalid service registry message: {0}")]
     Impossible(&'static str),
 }
@@ -220,7 +220,7 @@ fn bucket(bucket: u32) -> Result<usize, WireError> {
 }
 
 fn buckets(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
-    // Each bucket is answered with all its records.
+    // The response contains all records of each requested bucket.
     if asked.len() > BUCKETS {
         return Err(WireError::Impossible("too many buckets"));
     }
@@ -361,7 +361,7 @@ fn name(name: pb::RecordName) -> Result<RecordKey, WireError> {
     })
 }
 
-/// Empty for a record that beats keep alive.
+/// Returns the connection ID; empty for a record that is kept alive by heartbeats.
 fn connection_of(owner: &Owner) -> String {
     match owner {
         Owner::Beats => String::new(),

@@ -1,17 +1,18 @@
-//! Connections that are accepted, and wait for their handshake.
+//! Queue of accepted connections that are waiting for their handshake.
 //!
-//! The newest is served first. An SDK gives up after 3 s and connects again. If a storm were served in the order of its
-//! arrival, the queue would grow to just that time, and every handshake would be made for a client that is about to leave.
+//! The queue is LIFO. An SDK times out after 3 s and reconnects. If a connection storm were served in FIFO order, the
+//! queueing delay would grow to exactly that timeout, and every handshake would be performed for a client that is about
+//! to disconnect.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Time after which a waiting connection is closed.
+/// Time after which a queued connection is closed.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// The waiting connections. Each has taken its place within the limit of connections, which so bounds their number.
+/// The queued connections. Each already counts towards the connection limit, which therefore bounds the queue.
 #[derive(Debug)]
 pub(super) struct Arrivals<T>(VecDeque<(Instant, T)>);
 
@@ -28,12 +29,12 @@ impl<T> Arrivals<T> {
         self.0.push_back((now, connection));
     }
 
-    /// Takes the connection that is served next.
+    /// Removes and returns the connection to serve next.
     pub(super) fn next(&mut self) -> Option<T> {
         self.0.pop_back().map(|(_, connection)| connection)
     }
 
-    /// Takes a connection that has waited too long.
+    /// Removes and returns a connection that has waited too long.
     pub(super) fn overdue(&mut self, now: Instant) -> Option<T> {
         let overdue = self.0.pop_front_if(|(since, _)| now >= *since + WAIT_MAX);
         overdue.map(|(_, connection)| connection)
@@ -44,7 +45,7 @@ impl<T> Arrivals<T> {
 mod tests {
     use super::*;
 
-    /// Twice as many clients arrive as the node can serve, for a minute.
+    /// For one minute, twice as many clients arrive as the node can serve.
     #[test]
     fn in_a_storm_only_fresh_connections_are_served_and_the_others_leave() {
         let (mut arrivals, start) = (Arrivals::new(), crate::clock::now());

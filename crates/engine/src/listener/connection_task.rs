@@ -1,9 +1,9 @@
-//! The task of one connection of the gRPC port. It drives HTTP/2 and passes requests to the peer protocol or to the
-//! handler for clients.
+//! The task for one connection on the gRPC port. It drives HTTP/2 and dispatches requests to the peer protocol or to
+//! the client handler.
 //!
 //! It is a single hand-written future that polls everything in a fixed order. A `select!` over a stop signal, the
 //! authentication state, a timer and `accept` would be simpler, but would lock each of them again for every request.
-//! Here a turn without events costs one atomic load.
+//! Here a poll without events costs one atomic load.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -27,12 +27,12 @@ use crate::urgent::urgent;
 /// The HTTP/2 connection.
 pub(super) type Http = h2::server::Connection<Wire, Bytes>;
 
-/// Maximum number of requests accepted per turn, after which other tasks of the thread can run.
+/// Maximum number of requests accepted per poll, after which the task yields.
 const REQUESTS_PER_TURN: usize = 64;
 /// Time from [`Line::hang_up`] until the connection is closed.
 const HANG_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// Answer to clients that use TLS without the certificate that they need.
+/// Response to clients that use TLS without the required client certificate.
 const CERTIFICATE_ONLY: GrpcStatus = GrpcStatus {
     code: "16",
     message: "a client certificate signed by a trusted CA is required (RNACOS_TLS_CLIENT_CA_FILE)",
@@ -43,17 +43,17 @@ pub(super) struct ConnectionTask {
     server: Arc<Server>,
     line: Arc<Line>,
     http: Http,
-    /// Given to everything that this task polls.
+    /// The waker passed to everything that this task polls.
     own: Arc<OwnWaker>,
     /// Counts the requests being handled: each holds a clone. A semaphore would need a lock twice per request.
     tasks: Arc<()>,
     /// Whether only peers may use this connection, because it belongs to the reserve or clients are being disconnected.
     reserved: bool,
-    /// Whether the connection is beyond the limit of clients and this was not counted yet.
+    /// Whether the connection exceeds the client connection limit and this was not counted yet.
     beyond_limit: bool,
-    /// Whether only peers may use this connection, because it does not use TLS and clients must.
+    /// Whether only peers may use this connection, because it is plaintext and clients must use TLS.
     pub(super) kept_out: bool,
-    /// Whether it has sent a request.
+    /// Whether the connection has received a request.
     has_asked: bool,
     draining: bool,
     /// Time at which the connection is closed, unless [`ConnectionTask::may_stay`].
@@ -96,7 +96,8 @@ impl ConnectionTask {
         task
     }
 
-    /// Serves the connection until it ends. Once a peer has authenticated on it, it no longer waits behind clients.
+    /// Serves the connection until it ends. Once a peer has authenticated on it, it is no longer scheduled behind
+    /// clients.
     pub(super) async fn run(mut self: Box<Self>) {
         let is_peer = poll_fn(|cx| match Pin::new(&mut *self).poll(cx) {
             Poll::Pending if self.is_peer => Poll::Ready(true),
@@ -111,7 +112,7 @@ impl ConnectionTask {
         self.deadline = Some(Box::pin(sleep_until(clock::now() + within)));
     }
 
-    /// Carries out the orders of other tasks.
+    /// Executes the commands sent by other tasks.
     fn obey(&mut self) {
         let orders = self.line.take_orders();
         if orders.has(Order::LookAtStanding) {
@@ -134,7 +135,7 @@ impl ConnectionTask {
         }
     }
 
-    /// Refuses new streams and lets open ones finish.
+    /// Rejects new streams and lets open ones finish.
     fn drain(&mut self, within: Duration) {
         if !self.draining {
             self.draining = true;
@@ -240,17 +241,16 @@ impl ConnectionTask {
         }
     }
 
-    /// Returns whether the connection may stay open when its deadline has passed: it belongs to a registered client or
-    /// a peer, or a request is being handled. Without this check, a client that never registers could keep a connection
-    /// for ever.
+    /// Returns whether the connection may stay open after its deadline: it belongs to a registered client or a peer, or
+    /// a request is being handled. Without this check, a client that never registers could keep a connection forever.
     fn may_stay(&self) -> bool {
         let is_guest = self.guest.as_ref().is_some_and(|guest| guest.is_registered());
         let is_busy = Arc::strong_count(&self.tasks) > 1;
         self.has_asked && !self.draining && !self.reserved && (is_guest || is_busy || self.is_peer)
     }
 
-    /// Begins to follow the authentication state, with the first request of the peer protocol. A separate task does
-    /// this, so that client connections need not check it.
+    /// Starts watching the authentication state, on the first peer protocol request. A separate task does this, so that
+    /// client connections need not check it.
     fn follow_standing(&mut self) {
         let Some(visit) = self.visit.as_ref().filter(|_| self.standing.is_none()) else {
             return;
@@ -258,7 +258,7 @@ impl ConnectionTask {
         let mut standing = visit.standing();
         self.standing = Some(standing.clone());
         let line = self.line.clone();
-        // The task ends with the visit, which this connection owns, because the visit sends the changes.
+        // The task exits when the sender of the changes is dropped, which this connection owns.
         drop(self.server.network.spawn(async move {
             while standing.changed().await.is_ok() {
                 line.order(Order::LookAtStanding);

@@ -1,8 +1,8 @@
-//! State of one connection of the gRPC port that other tasks can access: orders to its task, and whether the other side
-//! reads what is sent to it.
+//! State of one gRPC port connection that is shared with other tasks: commands for its task, and whether the remote
+//! side is reading the data sent to it.
 //!
 //! A [`Line`] consists of a few atomics instead of a channel or a cancellation token, since there are tens of thousands
-//! of connections, and the task of each checks its orders before each turn.
+//! of connections, and each connection's task checks its commands on every poll.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,42 +24,42 @@ use crate::tls::{HANDSHAKE, Tls};
 
 use crate::clock;
 
-/// A connection, from accept to close.
+/// Shared handle to a connection, from accept to close.
 #[derive(Debug)]
 pub struct Line {
-    /// Unique within the process.
+    /// Connection ID, unique within the process.
     pub id: u64,
-    /// Address of the other side.
+    /// The remote address.
     pub remote: SocketAddr,
     /// The local address.
     pub local: SocketAddr,
-    /// Time of the accept, ms since the epoch.
+    /// Time at which the connection was accepted, as Unix time in milliseconds.
     pub since_ms: i64,
-    /// The same time by the clock used for deadlines.
+    /// The accept time on the monotonic clock, for deadlines.
     began: Instant,
     orders: AtomicU32,
-    /// Wakes the task of the connection, which carries out the orders.
+    /// Wakes the connection's task, which executes the commands.
     waker: Mutex<Option<Waker>>,
-    /// Whether the socket is full: it did not accept everything and has not accepted anything since.
+    /// Whether the socket's send buffer is full: a write was incomplete, and no write has made progress since.
     blocked: AtomicBool,
-    /// Start of the time for which the socket has been full, as [`Line::age_ms`].
+    /// When the send buffer became full, as a value of [`Line::age_ms`].
     blocked_since_ms: AtomicU64,
-    /// Notified when the socket accepts data again.
+    /// Notified when the socket becomes writable again.
     unblocked: Notify,
     /// Identifies the TLS session, if the connection uses TLS.
     channel: OnceLock<Binding>,
-    /// Whether the other side uses TLS without the certificate that clients need. Only nodes may do that.
+    /// Whether the remote side uses TLS without the required client certificate. Only nodes may do that.
     lacks_certificate: AtomicBool,
-    /// Whether received data are acknowledged at once, see [`Line::acknowledge_at_once`].
+    /// Whether received data is acknowledged immediately, see [`Line::acknowledge_at_once`].
     prompt: AtomicBool,
 }
 
-/// An order to the task of a connection. Orders are idempotent.
+/// A command for a connection's task. Commands are idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     /// Disconnect if this is a client; peers stay connected.
     ClientsGo = 1,
-    /// Disconnect, whoever the other side is.
+    /// Disconnect, whether the remote side is a client or a peer.
     AllGo = 2,
     /// Disconnect soon, for this connection only.
     HangUp = 4,
@@ -86,42 +86,42 @@ impl Line {
         }
     }
 
-    /// Makes the operating system acknowledge received data at once, at the cost of one system call per read.
+    /// Makes the OS acknowledge received data immediately, at the cost of one system call per read.
     ///
     /// This is for clients that send a request in two segments without TCP_NODELAY. They send the second segment only
-    /// after the first was acknowledged. The server cannot answer half a request, and would by default delay the
+    /// after the first was acknowledged. The server cannot respond to half a request, and would by default delay the
     /// acknowledgement by 40 ms.
     pub fn acknowledge_at_once(&self) {
         self.prompt.store(true, Ordering::Relaxed);
     }
 
-    /// Value that ties authentication to the TLS session; `None` without TLS.
+    /// Channel binding that ties authentication to the TLS session; `None` without TLS.
     pub(super) fn channel(&self) -> Option<Binding> {
         self.channel.get().copied()
     }
 
-    /// Returns whether only nodes may use the connection, because it lacks the certificate that clients need.
+    /// Returns whether only nodes may use the connection, because the required client certificate is missing.
     pub(super) fn lacks_certificate(&self) -> bool {
         self.lacks_certificate.load(Ordering::Relaxed)
     }
 
-    /// Ends the connection: new requests are refused, and it is closed after one second.
+    /// Disconnects: new requests are rejected, and the connection is closed after one second.
     pub fn hang_up(&self) {
         self.order(Order::HangUp);
     }
 
-    /// Milliseconds since the accept.
+    /// Milliseconds since the connection was accepted.
     pub fn age_ms(&self) -> u64 {
         let age = clock::now().saturating_duration_since(self.began);
         u64::try_from(age.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Returns whether the other side has stopped reading although data are waiting for it.
+    /// Returns whether the remote side has stopped reading although data is waiting to be sent.
     pub fn is_blocked(&self) -> bool {
         self.blocked.load(Ordering::Relaxed)
     }
 
-    /// Milliseconds for which the other side has read nothing; 0 if it is reading.
+    /// Milliseconds for which the remote side has read nothing; 0 if it is reading.
     pub fn blocked_for_ms(&self) -> u64 {
         if !self.is_blocked() {
             return 0;
@@ -130,7 +130,7 @@ impl Line {
             .saturating_sub(self.blocked_since_ms.load(Ordering::Relaxed))
     }
 
-    /// Completes when the other side reads again.
+    /// Completes when the remote side resumes reading.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -152,12 +152,12 @@ impl Line {
         }
     }
 
-    /// Sets the waker of the connection's task. The task must check its orders after this call, not before.
+    /// Sets the waker of the connection's task. The task must check its commands after this call, not before.
     pub(super) fn listen(&self, waker: &Waker) {
         *self.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(waker.clone());
     }
 
-    /// Returns and clears the pending orders.
+    /// Returns and clears the pending commands.
     pub(super) fn take_orders(&self) -> Orders {
         // Usually there are none, and a load is cheaper than a swap.
         if self.orders.load(Ordering::Acquire) == 0 {
@@ -178,7 +178,7 @@ impl Line {
     }
 }
 
-/// Pending orders of a line.
+/// The pending commands of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Orders(u32);
 
@@ -188,7 +188,7 @@ impl Orders {
     }
 }
 
-/// The byte stream of a connection, with or without TLS. Records in its [`Line`] whether the other side reads.
+/// The byte stream of a connection, with or without TLS. Records in its [`Line`] whether the remote side is reading.
 #[derive(Debug)]
 pub(super) struct Wire {
     pub(super) kind: WireKind,
@@ -202,7 +202,7 @@ pub enum WireKind {
     Clear(TcpStream),
     /// A connection with TLS.
     Tls(Box<TlsStream<TcpStream>>),
-    /// A connection within this process. Tests with virtual time need it, because real sockets would disturb them.
+    /// An in-memory connection. Tests in virtual time need it, because real sockets would interfere with them.
     Memory(tokio::io::DuplexStream),
 }
 
@@ -226,8 +226,8 @@ impl Wire {
         Ok(Wire { kind, line })
     }
 
-    /// Makes the operating system acknowledge the received data. It reverts to delayed acknowledgements after each
-    /// answer, so this is repeated for each read. Does nothing on systems without this option.
+    /// Makes the OS acknowledge the received data immediately. The OS reverts to delayed acknowledgements after each
+    /// response, so this is repeated for each read. Does nothing on systems without this option.
     fn acknowledge(&self) {
         if let Some(socket) = self.kind.socket() {
             crate::platform::acknowledge_now(&socket);
@@ -244,7 +244,7 @@ impl Wire {
 }
 
 async fn prepare_socket(stream: TcpStream, tls: Option<&Tls>, line: &Line) -> io::Result<WireKind> {
-    // Frames are written as a whole, so waiting for further data would only add latency.
+    // Frames are always written completely, so waiting for more data would only add latency.
     stream.set_nodelay(true)?;
     SockRef::from(&stream).set_tcp_keepalive(&keepalive())?;
     let mut first = [0];
@@ -252,7 +252,8 @@ async fn prepare_socket(stream: TcpStream, tls: Option<&Tls>, line: &Line) -> io
     if stream.peek(&mut first).await? == 0 || first != [HANDSHAKE] {
         return Ok(WireKind::Clear(stream));
     }
-    // In a storm, clients give up while they wait in the backlog. Handshakes with them would make the next ones give up, too.
+    // In a connection storm, clients time out while they wait in the backlog. Handshakes with them would make the next
+    // clients time out too.
     if stream.ready(Interest::READABLE).await?.is_read_closed() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
@@ -268,8 +269,8 @@ async fn prepare_socket(stream: TcpStream, tls: Option<&Tls>, line: &Line) -> io
     Ok(WireKind::Tls(Box::new(accepted.stream)))
 }
 
-/// TCP keepalive, which detects a failed host: the first probe after 30 s of silence, then one every 10 s, as many as
-/// the system's default.
+/// TCP keepalive, which detects a failed host: the first probe after 30 s of inactivity, then one every 10 s, up to the
+/// system's default count.
 fn keepalive() -> TcpKeepalive {
     TcpKeepalive::new()
         .with_time(Duration::from_secs(30))
@@ -367,7 +368,7 @@ mod tests {
             ours.read_exact(&mut byte).await.unwrap();
             assert!(is_prompt(&ours));
             ours.write_all(b"3").await.unwrap();
-            // The system also resets the option by itself at times.
+            // The OS also resets the option on its own at times.
             ours.kind.socket().unwrap().set_tcp_quickack(false).unwrap();
         }
     }

@@ -1,30 +1,30 @@
 //! The listener of the gRPC port (HTTP port + 1000). It accepts connections and limits their number;
 //! `connection_task` handles a single connection.
 //!
-//! Limits, and what happens at them:
+//! Limits, and what happens when they are reached:
 //!
 //! | limit | default | at the limit |
 //! |---|---|---|
-//! | connections | as [`crate::capacity`] allows, or fewer if the limit of open files is low ([`crate::open_files`]) | closed at once, except for the reserve |
-//! | for addresses with few connections | a further tenth ([`crate::addresses`]) | as above |
-//! | reserve for peers | 64 further connections | closed after 5 s unless a peer has authenticated; clients are refused |
-//! | wait for a handshake, in a storm | 5 s | closed |
-//! | preface of HTTP/2 | 5 s | closed |
+//! | connections | as [`crate::capacity`] allows, or fewer if the open file limit is low ([`crate::open_files`]) | closed immediately, except for the reserve |
+//! | headroom for addresses with few connections | 10% ([`crate::addresses`]) | as above |
+//! | reserve for peers | 64 additional connections | closed after 5 s unless a peer has authenticated; clients are rejected |
+//! | wait for a handshake during a connection storm | 5 s | closed |
+//! | HTTP/2 preface | 5 s | closed |
 //! | first request | 30 s | closed |
 //! | registration after the first request | 60 s, checked repeatedly | closed, unless a request is being handled |
-//! | concurrent streams of a connection | 1,000 | HTTP/2 refuses the stream |
-//! | tasks of a connection | 1,000 | the stream is reset; this also limits rapid reset attacks |
+//! | concurrent streams per connection | 1,000 | HTTP/2 rejects the stream |
+//! | tasks per connection | 1,000 | the stream is reset; this also limits rapid reset attacks |
 //! | resets not yet processed | 100 | the connection is closed with ENHANCE_YOUR_CALM |
-//! | headers of a request | 16 KiB | 431, by HTTP/2 |
+//! | request headers | 16 KiB | 431, by HTTP/2 |
 //! | window of a connection / stream | 1 MiB / 256 KiB, 8 MiB for an authenticated peer | the client waits |
-//! | stop | 10 s | open streams are aborted |
+//! | shutdown | 10 s | open streams are aborted |
 //!
-//! HTTP/2 pings are answered without a limit, because the Go SDK sends one each minute on idle connections. A failed
-//! host is detected by TCP keepalive (after 30 s, then every 10 s), and a silent client by `detection`.
+//! HTTP/2 pings are not limited, because the Go SDK sends one each minute on idle connections. A failed host is
+//! detected by TCP keepalive (after 30 s, then every 10 s), and an unresponsive client by `detection`.
 //!
-//! Violations are logged once a minute for each address.
+//! Violations are logged once per minute for each address.
 //!
-//! The first byte tells whether a connection uses TLS. Without a certificate, TLS connections are closed.
+//! TLS is detected from the first byte of a connection. Without a certificate, TLS connections are closed.
 
 mod arrivals;
 mod connection_task;
@@ -68,16 +68,15 @@ pub struct Limits {
     pub connections_max: usize,
     /// Additional connections reserved for peers.
     pub peer_reserve: usize,
-    /// Time limit from the accept to the end of the HTTP/2 preface.
+    /// Timeout from the accept to the end of the HTTP/2 preface.
     pub preface_within: Duration,
-    /// Time limit from there to the first request.
+    /// Timeout from the end of the preface to the first request.
     pub first_request_within: Duration,
-    /// Time for which a connection with requests may stay open without being registered, unless a request is being
-    /// handled.
+    /// How long a connection with requests may stay open without registering, unless a request is being handled.
     pub registered_within: Duration,
-    /// Time limit for the authentication on a reserved connection.
+    /// Authentication timeout on a reserved connection.
     pub proof_within: Duration,
-    /// Maximum number of concurrent streams of a connection, and of tasks for them.
+    /// Maximum number of concurrent streams per connection, and of tasks that handle them.
     pub streams_max: u32,
     /// Maximum number of streams that the client has reset before they were processed.
     pub unseen_resets_max: usize,
@@ -119,9 +118,9 @@ pub trait Handler: Send + Sync + 'static {
 
 /// One connection, as seen by its [`Handler`].
 pub trait Guest: Send + Sync {
-    /// Returns the future that answers a request. The connection's task polls it once, so that requests which can be
-    /// answered at once need no task of their own. Otherwise it is spawned as a task, which is dropped when the
-    /// listener stops.
+    /// Returns the future that handles a request. The connection's task polls it once, so that requests which complete
+    /// immediately need no task of their own. Otherwise it is spawned as a task, which is dropped when the listener
+    /// stops.
     fn handle(self: Arc<Self>, exchange: Exchange) -> BoxFuture<'static, ()>;
 
     /// Called when the connection is to be closed. Long-lived streams should be ended; requests being handled should be
@@ -137,7 +136,7 @@ pub trait Guest: Send + Sync {
     fn closed(&self) {}
 }
 
-/// Answers all requests with the gRPC status UNIMPLEMENTED.
+/// Responds to all requests with the gRPC status UNIMPLEMENTED.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Unimplemented;
 
@@ -154,13 +153,13 @@ impl Guest for Unimplemented {
     }
 }
 
-/// The port could not be opened.
+/// The port could not be bound.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address} (gRPC port): {}", advice(.source))]
 pub struct BindError {
     /// The address.
     pub address: SocketAddr,
-    /// Error of the operating system.
+    /// The OS error.
     #[source]
     pub source: io::Error,
 }
@@ -176,7 +175,7 @@ fn advice(error: &io::Error) -> String {
     }
 }
 
-/// Settings of a port that is closed for a while.
+/// Settings for reopening a temporarily closed port.
 pub struct ListenerSettings {
     address: SocketAddr,
     limits: Limits,
@@ -185,7 +184,7 @@ pub struct ListenerSettings {
     capacity: Option<Arc<Capacity>>,
 }
 
-/// An open port. [`Listener::serve`] begins to answer requests.
+/// A bound port. [`Listener::serve`] starts serving requests.
 pub struct Listener {
     tcp: TcpListener,
     local: SocketAddr,
@@ -196,7 +195,7 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Opens the port.
+    /// Binds the port.
     ///
     /// # Errors
     /// [`BindError`], which says what to do.
@@ -224,24 +223,24 @@ impl Listener {
         })
     }
 
-    /// Shares the limit of open files with other ports.
+    /// Shares the open file limit with other ports.
     #[must_use]
     pub fn sharing(mut self, files: Arc<OpenFiles>) -> Listener {
         self.files = files;
         self
     }
 
-    /// Accepts fewer connections than [`Limits::connections_max`] while the memory allows no more.
+    /// Lowers the connection limit below [`Limits::connections_max`] while the memory budget requires it.
     #[must_use]
     pub fn within(mut self, capacity: Arc<Capacity>) -> Listener {
         self.capacity = Some(capacity);
         self
     }
 
-    /// Opens the port again after it was closed, with the same settings.
+    /// Binds the port again after it was closed, with the same settings.
     ///
     /// # Errors
-    /// As [`Listener::bind`].
+    /// Same as [`Listener::bind`].
     pub fn reopen(settings: ListenerSettings) -> Result<Listener, BindError> {
         let ListenerSettings {
             address,
@@ -277,10 +276,10 @@ impl Listener {
         self.local
     }
 
-    /// Serves connections: `door` handles the peer protocol, `other` all other requests. When `clients` begins to stop,
-    /// client connections are closed after their open streams have finished, and no further clients are accepted. Peers
-    /// stay connected until `network` begins to stop. Connections run as tasks of `network`, and client requests that
-    /// have to wait as tasks of `clients`.
+    /// Serves connections: `door` handles the peer protocol, `other` all other requests. When the `clients` shutdown
+    /// begins, client connections are closed after their open streams have finished, and no new clients are accepted.
+    /// Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and client
+    /// requests that have to wait as tasks of `clients`.
     pub fn serve(
         self,
         door: Option<Arc<Door>>,
@@ -322,14 +321,14 @@ pub struct Server {
     reserve: Arc<Semaphore>,
     addresses: Arc<Addresses>,
     files: Arc<OpenFiles>,
-    /// May allow fewer connections than there are slots.
+    /// The memory budget, which may allow fewer connections than there are slots.
     capacity: Option<Arc<Capacity>>,
-    /// All open connections by id. Their number is limited by the slots and the reserve.
+    /// All open connections by ID. Their number is limited by the slots and the reserve.
     lines: Mutex<HashMap<u64, Arc<Line>>>,
     metrics: Arc<Grpc>,
-    /// Begins when clients are to be disconnected.
+    /// Shutdown signal for client connections.
     clients: Shutdown,
-    /// Begins when peers are to be disconnected.
+    /// Shutdown signal for peer connections.
     network: Shutdown,
     /// Addresses whose malformed requests were logged recently.
     nonsense: Failures<IpAddr>,
@@ -337,7 +336,7 @@ pub struct Server {
     failures: Failures<()>,
 }
 
-/// A connection within the limit, before its handshake.
+/// An admitted connection that is waiting for its handshake.
 struct Arrival {
     id: u64,
     remote: SocketAddr,
@@ -346,11 +345,12 @@ struct Arrival {
     slot: Slot,
 }
 
-/// Permission for one connection.
+/// Permit for one connection.
 struct Slot {
     _permit: OwnedSemaphorePermit,
     _held: Held,
-    /// `None` if it belongs to the reserve, which only peers may use. Files for the reserve are never given to clients.
+    /// `None` if the slot belongs to the reserve, which only peers may use. File descriptors for the reserve are never
+    /// given to clients.
     file: Option<OpenFile>,
 }
 
@@ -385,8 +385,8 @@ impl Server {
         }
     }
 
-    /// Lets a storm of new connections in at the speed of the node. Accepting is cheap, so the backlog of the system is kept
-    /// empty. Handshakes are not: after a few, all tasks that are ready run first.
+    /// Accepts connections, and paces a connection storm to the speed of the node. Accepting is cheap, so the OS
+    /// backlog is kept empty. Handshakes are expensive, so the task yields after every few.
     async fn accept(self: Arc<Server>, tcp: TcpListener) {
         let accepting = async {
             let mut arrivals = Arrivals::new();
@@ -403,7 +403,7 @@ impl Server {
                 let served = std::iter::from_fn(|| arrivals.next()).take(ACCEPTS_PER_TURN);
                 served.for_each(|arrival| self.begin(arrival));
                 if let Err(error) = accepted {
-                    // Most likely the limit of open files is reached, and other connections must be closed first.
+                    // Most likely the open file limit is reached, and other connections must be closed first.
                     self.metrics.accept_errors.fetch_add(1, Ordering::Relaxed);
                     if let Some(silent) = self.failures.note((), clock::now()) {
                         let why = process::not_accepted(&error);
@@ -420,7 +420,8 @@ impl Server {
         }
     }
 
-    /// Accepts what is in the backlog, as far as the budget of this task goes. Waits only while there is nothing else to do.
+    /// Accepts connections from the backlog until this task's budget is exhausted. Waits only while there is nothing
+    /// else to do.
     async fn take_backlog(&self, tcp: &TcpListener, arrivals: &mut Arrivals<Arrival>) -> io::Result<()> {
         std::future::poll_fn(|context| {
             loop {
@@ -441,7 +442,7 @@ impl Server {
         .await
     }
 
-    /// Passes the stop signals on to all connections, so that they need not wait for them individually.
+    /// Forwards the stop signals to all connections, so that they need not wait for them individually.
     pub async fn forward_stop_signals(self: Arc<Server>) {
         let network = self.network.begun();
         tokio::pin!(network);
@@ -471,7 +472,7 @@ impl Server {
         }
     }
 
-    /// Closes a connection unless the limit allows it.
+    /// Admits a connection, or closes it if the limit is reached.
     fn admit(&self, remote: SocketAddr, local: SocketAddr, bytes: WireKind) -> Option<Arrival> {
         let id = self.metrics.accepted.fetch_add(1, Ordering::Relaxed);
         let Some(slot) = self.slot(remote.ip()) else {
@@ -509,7 +510,7 @@ impl Server {
         self.limits.slots() - self.slots.available_permits()
     }
 
-    /// The limit of connections, without the further tenth.
+    /// The connection limit, without the 10% headroom.
     fn connections_max(&self) -> usize {
         let allowed = self
             .capacity
@@ -518,7 +519,7 @@ impl Server {
         allowed.min(self.limits.connections_max)
     }
 
-    /// Permission for one more connection: a usual one, otherwise one of the reserve.
+    /// Acquires a slot for one more connection: a regular one if possible, otherwise one from the reserve.
     fn slot(&self, address: IpAddr) -> Option<Slot> {
         let held = self.addresses.hold(address);
         if self.usual_count() < held.room(self.connections_max())
@@ -548,7 +549,8 @@ impl Server {
                 connection.kept_out = kept_out;
                 Box::new(connection).run().await;
             }
-            // Nothing is wrong: it has ended before it began, as the checks of load balancers and stopping nodes do.
+            // Not an error: the connection was closed before it was established, as load balancer health checks and
+            // stopping nodes do.
             Ok(Err(error)) if is_hang_up(&error) => {
                 debug!(remote = %line.remote, "connection closed before its first request")
             }
@@ -567,7 +569,7 @@ impl Server {
         }
     }
 
-    /// Counts and logs a connection beyond the limit.
+    /// Counts and logs a connection that exceeds the limit.
     fn turn_away(&self, remote: SocketAddr) {
         self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
         let reason = if self.usual_count() >= self.connections_max() {
@@ -581,15 +583,15 @@ impl Server {
         self.complain(remote, "was rejected", &reason);
     }
 
-    /// Logs a violation once a minute for each address.
+    /// Logs a violation once per minute for each address.
     fn complain(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
         if let Some(silent) = self.nonsense.note(remote.ip(), clock::now()) {
             warn!(%remote, silent, "gRPC connection {what}: {why}");
         }
     }
 
-    /// Prepares a connection for HTTP/2. The flag is true if only peers may use it, because it does not use TLS and
-    /// clients must.
+    /// Prepares a connection for HTTP/2. The flag is true if only peers may use it, because it is plaintext and clients
+    /// must use TLS.
     async fn open(&self, wire: Wire) -> io::Result<(Http, bool)> {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
@@ -616,15 +618,15 @@ impl Server {
     }
 }
 
-/// Gives a listening socket the longest backlog that the system allows.
+/// Sets the backlog of a listening socket to the maximum that the OS allows.
 ///
 /// # Errors
-/// The system refuses that.
+/// The system call failed.
 pub fn lengthen_backlog(listener: &TcpListener) -> io::Result<()> {
     socket2::SockRef::from(listener).listen(BACKLOG.into())
 }
 
-/// Keeps a connection in the list while it is open. Removes it on drop, however its task ends.
+/// Guard that keeps a connection in the list while it is open. Removes it on drop, regardless of how its task ends.
 struct Open {
     server: Arc<Server>,
     line: Arc<Line>,
@@ -634,7 +636,7 @@ impl Open {
     fn new(server: Arc<Server>, line: Arc<Line>) -> Open {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
         server.lines().insert(line.id, line.clone());
-        // IMPORTANT: checked after the connection was added to the list, because a stop that began before did not
+        // IMPORTANT: checked after the connection was added to the list, because a shutdown that began earlier did not
         // notify it.
         if server.clients.has_begun() {
             line.order(Order::ClientsGo);
@@ -653,7 +655,7 @@ impl Drop for Open {
     }
 }
 
-/// A gRPC status with which a call is refused.
+/// A gRPC status with which a call is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrpcStatus {
     /// Value of the header `grpc-status`: a number.
@@ -662,7 +664,7 @@ pub struct GrpcStatus {
     pub message: &'static str,
 }
 
-/// Answers with a gRPC status and no body ("trailers only").
+/// Responds with a gRPC status and no body ("trailers only").
 pub fn refuse(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
     let mut response = Response::new(());
     let headers = response.headers_mut();
@@ -672,11 +674,11 @@ pub fn refuse(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: Gr
     );
     headers.insert("grpc-status", HeaderValue::from_static(code));
     headers.insert("grpc-message", HeaderValue::from_static(message));
-    // An error means that the connection is closed, and nobody waits for the answer.
+    // An error means that the connection is closed, so no client is waiting for the response.
     let _ = respond.send_response(response, true);
 }
 
-/// Returns whether the other side has closed the connection.
+/// Returns whether the remote side has closed the connection.
 fn is_hang_up(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -684,7 +686,7 @@ fn is_hang_up(error: &io::Error) -> bool {
     )
 }
 
-/// Returns whether an error of `accept` concerns only the accepted connection and not the listener.
+/// Returns whether an `accept` error affects only the accepted connection and not the listener.
 fn is_of_one_connection(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -709,15 +711,15 @@ const STOPPING: GrpcStatus = GrpcStatus {
     code: "14",
     message: "this node is stopping",
 };
-/// Number of connections that may wait for their accept. The system lowers it to its own maximum (`net.core.somaxconn`).
+/// Length of the listen backlog. The OS caps it at its own maximum (`net.core.somaxconn`).
 const BACKLOG: u16 = u16::MAX;
-/// Number of connections that begin before other tasks run. Otherwise thousands of TLS handshakes would stand in the queues of
-/// the workers, before the requests of connected clients and the heartbeats of the cluster.
+/// Number of connections that are started before the task yields. Otherwise thousands of TLS handshakes would be queued
+/// on the workers, ahead of the requests of connected clients and the cluster's heartbeats.
 pub const ACCEPTS_PER_TURN: usize = 8;
 const FRAME_BYTES: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
-/// Maximum number of bytes per stream that the HTTP/2 library holds before they reach the socket.
+/// Maximum number of bytes per stream that the HTTP/2 library buffers before writing them to the socket.
 const SEND_BUFFER_BYTES: usize = 256 << 10;
 
 #[cfg(test)]

@@ -1,22 +1,22 @@
-//! The waker that the task of a connection gives to HTTP/2.
+//! The waker that a connection's task passes to HTTP/2.
 //!
-//! Most answers are made while that task runs, and each of them wakes the task. With the runtime's waker, this would
-//! schedule the task once more and wake a second thread, only to find nothing to do. With this one, the task learns
-//! before its end that it has to look again.
+//! Most responses are produced while that task is running, and each of them wakes the task. The runtime's waker would
+//! schedule the task again and wake a second thread, only to find nothing to do. With this waker, the task sees before
+//! it returns that it has to poll again.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Wake, Waker};
 
-/// The task runs.
+/// The task is running.
 const RUNS: u8 = 1;
 /// The task was woken since [`OwnWaker::clear_wakeups`].
 const WOKEN: u8 = 2;
 
-/// See the module.
+/// A waker that does not reschedule its task while the task is running.
 pub(super) struct OwnWaker {
     state: AtomicU8,
-    /// The runtime's waker of the task.
+    /// The runtime's waker for the task.
     task: Mutex<Waker>,
 }
 
@@ -28,7 +28,7 @@ impl OwnWaker {
         })
     }
 
-    /// To be called when the task begins to run.
+    /// Must be called when the task starts running.
     pub(super) fn begin(&self, task: &Waker) {
         let mut known = self.task.lock().unwrap_or_else(PoisonError::into_inner);
         known.clone_from(task);
@@ -36,19 +36,19 @@ impl OwnWaker {
         self.clear_wakeups();
     }
 
-    /// To be called before the task polls anything: only what happens afterwards has to wake it.
+    /// Must be called before the task polls anything: only later events have to wake it.
     pub(super) fn clear_wakeups(&self) {
         self.state.swap(RUNS, Ordering::AcqRel);
     }
 
-    /// Returns whether the task may end its turn. Otherwise it was woken since it last looked.
+    /// Returns whether the task may return from its poll. Otherwise it was woken since it last checked.
     pub(super) fn rest(&self) -> bool {
         self.state
             .compare_exchange(RUNS, 0, Ordering::AcqRel, Ordering::Acquire)
             .is_ok()
     }
 
-    /// Lets the task run again after others.
+    /// Yields: reschedules the task behind other tasks.
     pub(super) fn give_way(&self, task: &Waker) {
         self.state.swap(0, Ordering::AcqRel);
         task.wake_by_ref();
@@ -61,7 +61,7 @@ impl Wake for OwnWaker {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        // If the task runs, it sees this. If it was woken before, it has not run since then.
+        // If the task is running, it sees this flag. If it was woken before, it has not run since then.
         if self.state.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
             let task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
             task.wake_by_ref();
@@ -104,7 +104,7 @@ mod tests {
         assert_eq!(times(), 2);
     }
 
-    /// Two threads: whatever is counted is seen by the task, which runs only when woken.
+    /// With two threads, every counted event is seen by the task, which runs only when woken.
     #[test]
     fn no_event_is_missed() {
         const EVENTS: usize = 200_000;

@@ -1,5 +1,4 @@
-//! The limits of the listener, tested from outside. Time limits are set to short values instead of waiting for the real
-//! ones.
+//! Black-box tests of the listener's limits. Timeouts are shortened so that the tests need not wait for the real ones.
 
 use h2::client::SendRequest;
 use http::Request;
@@ -284,7 +283,7 @@ impl PeerService for Deaf {
     fn unreachable(&self, _: NodeId) {}
 }
 
-/// A handler that answers on demand.
+/// A handler that responds only when the test releases it.
 #[derive(Default)]
 struct Patient {
     asked: Arc<Notify>,

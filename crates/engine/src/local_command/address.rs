@@ -1,4 +1,5 @@
-//! Tells commands where the node of a data directory listens, so that `--data-dir` cannot reach another node.
+//! Records where the node of a data directory listens, so that a command with `--data-dir` cannot reach a different
+//! node.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -7,7 +8,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-/// The file in the data directory.
+/// Name of the address file in the data directory.
 const FILE: &str = "address";
 
 /// The addresses of a running node.
@@ -17,14 +18,14 @@ pub struct NodeAddress {
     pub http: SocketAddr,
     /// The gRPC port.
     pub grpc_port: u16,
-    /// The process that has written the file. An older version leaves that of its predecessor in place.
+    /// ID of the process that wrote the file. An older version leaves the file of its predecessor in place.
     pid: u32,
 }
 
 /// The state of the node of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LocalNode {
-    /// It listens at this address.
+    /// The node is listening at this address.
     Running(NodeAddress),
     /// No process uses the directory.
     Stopped,
@@ -45,7 +46,8 @@ impl NodeAddress {
 }
 
 impl LocalNode {
-    /// Finds the node of a data directory. A node that starts at this moment waits for the lock, which is released at once.
+    /// Finds the node of a data directory. A node that is starting concurrently waits for the lock, which is released
+    /// immediately.
     pub fn of(directory: &Path) -> LocalNode {
         let lock = storage::Paths {
             root: directory.to_owned(),
@@ -59,7 +61,7 @@ impl LocalNode {
         }
         let stored = fs::read(directory.join(FILE)).ok();
         let address = stored.and_then(|json| serde_json::from_slice::<NodeAddress>(&json).ok());
-        // Windows does not let others read a locked file.
+        // Windows does not let other processes read a locked file.
         let owner = fs::read_to_string(&lock)
             .ok()
             .and_then(|pid| pid.trim().parse().ok());

@@ -1,4 +1,4 @@
-//! Notices files that are renamed into a folder.
+//! Detects files that are renamed into a directory.
 
 use std::io;
 use std::path::Path;
@@ -9,23 +9,23 @@ use tokio::sync::Notify;
 
 use crate::platform::Renames;
 
-/// Interval of the checks if the system reports no files: other systems than Linux, and processes that may watch no
-/// further folder.
+/// Polling interval when file system notifications are unavailable: on systems other than Linux, and when the process
+/// cannot watch any more directories.
 const WITHOUT_REPORTS: Duration = Duration::from_millis(25);
 
-/// Interval of the checks beside the reports. On a volume that several virtual machines share, the system only reports
-/// what its own processes do.
+/// Polling interval in addition to notifications. On a volume shared by several virtual machines, the OS only reports
+/// changes made by its own processes.
 const BESIDE_REPORTS: Duration = Duration::from_secs(1);
 
-/// Watches a folder with a thread, which ends soon after this is dropped.
+/// Watches a directory on a thread, which exits soon after this value is dropped.
 #[derive(Debug)]
 pub struct Arrivals(Arc<Notify>);
 
 impl Arrivals {
-    /// Begins to watch.
+    /// Starts watching the directory.
     ///
     /// # Errors
-    /// The system cannot start another thread.
+    /// The thread could not be spawned.
     pub fn of(folder: &Path) -> io::Result<Arrivals> {
         let reports = Renames::of(folder);
         if let Err(error) = &reports {

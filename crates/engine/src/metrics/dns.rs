@@ -4,30 +4,30 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::{Page, names};
 
-/// What became of a message.
+/// Outcome of handling a DNS message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DnsOutcome {
-    /// The answer has records.
+    /// The response has records.
     Answered,
-    /// The name exists, but has no record of this kind.
+    /// The name exists, but has no record of this type.
     Empty,
     /// The name does not exist.
     Unknown,
-    /// Not all SRV records fit, and the asker is told to use TCP.
+    /// Not all SRV records fit, so the client must retry over TCP.
     Truncated,
-    /// The asker's address has used up its budget for large answers, and is told to use TCP.
+    /// The client's address has exhausted its budget for large responses, so it must retry over TCP.
     Limited,
-    /// This node starts or stops.
+    /// This node is starting or stopping.
     Unavailable,
-    /// The question is for another zone, or of a kind that is not served.
+    /// The query is for another zone, or of a type that is not served.
     Refused,
-    /// The message was dropped because it is no question.
+    /// The message was dropped because it is not a query.
     Malformed,
-    /// The message was dropped because this node is under pressure.
+    /// The message was dropped because this node is overloaded.
     Shed,
 }
 
-/// The labels of the outcomes, in their order.
+/// Label values of the outcomes, in variant order.
 const RESULTS: [&str; 9] = [
     "answered",
     "empty",
@@ -47,7 +47,7 @@ pub struct Dns {
     tcp: [AtomicU64; RESULTS.len()],
     /// Open TCP connections.
     pub connections: AtomicU64,
-    /// TCP connections that were closed to make room for new ones.
+    /// TCP connections that were evicted in favour of new ones.
     pub evicted: AtomicU64,
 }
 

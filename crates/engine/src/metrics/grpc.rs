@@ -20,24 +20,24 @@ pub struct Grpc {
     pub registered: AtomicU64,
     /// Open connections of peers.
     pub peers: AtomicU64,
-    /// Connections refused because the limit of connections was reached.
+    /// Connections rejected because the connection limit was reached.
     pub turned_away: AtomicU64,
-    /// Connections refused because the client did not use TLS though the server requires it.
+    /// Connections rejected because the client did not use TLS though the server requires it.
     pub kept_out: AtomicU64,
-    /// Connections of clients that were closed because they used TLS without the certificate that clients need.
+    /// Client connections closed because they used TLS without the required client certificate.
     pub uncertified: AtomicU64,
-    /// Connections closed because the client did not speak HTTP/2 (or a TLS version that this node supports), or did
-    /// not begin in time.
+    /// Connections closed because the client did not use HTTP/2 (or a TLS version that this node supports), or did not
+    /// begin in time.
     pub not_http2: AtomicU64,
-    /// Connections that could not be accepted because of an error of the operating system.
+    /// Connections that could not be accepted because of an OS error.
     pub accept_errors: AtomicU64,
-    /// Requests refused because of a limit on work or memory.
+    /// Requests rejected because of a concurrency or memory limit.
     pub overrun: AtomicU64,
     /// Requests and stream messages that could not be parsed.
     pub malformed: AtomicU64,
     /// Clients registered since the start.
     pub setups: AtomicU64,
-    /// Refused registrations.
+    /// Rejected client registrations.
     pub setups_refused: AtomicU64,
     /// Unary requests in progress.
     pub in_flight: AtomicU64,
@@ -45,11 +45,11 @@ pub struct Grpc {
     pub panics: AtomicU64,
     /// Pushes by outcome.
     pub pushes: Pushes,
-    /// Checks whether a silent client is still connected.
+    /// Liveness checks sent to idle clients.
     pub detections: AtomicU64,
-    /// Connections closed because the client did not answer such a check, or accepted no data.
+    /// Connections closed because the client did not respond to a liveness check, or stopped reading.
     pub detection_closes: AtomicU64,
-    /// Requests to clients to connect to another node.
+    /// Requests sent to clients to reconnect to another node.
     pub resets: AtomicU64,
 }
 
@@ -64,7 +64,7 @@ struct Request {
 /// Pushes by outcome.
 #[derive(Debug, Default)]
 pub struct Pushes {
-    /// Given to a connection for sending.
+    /// Passed to a connection for sending.
     pub sent: AtomicU64,
     /// Acknowledged with success.
     pub acked: AtomicU64,
@@ -72,23 +72,23 @@ pub struct Pushes {
     pub refused: AtomicU64,
     /// Not acknowledged in time.
     pub late: AtomicU64,
-    /// Not sent because the client accepts no data.
+    /// Not sent because the client is not reading.
     pub busy: AtomicU64,
-    /// Sent again, after a failure or because the client has not read the change.
+    /// Resent, after a failure or because the client has not read the change.
     pub retried: AtomicU64,
-    /// Given up after the last attempt.
+    /// Abandoned after the last attempt.
     pub given_up: AtomicU64,
 }
 
 impl Grpc {
-    /// Number of requests answered since the start.
+    /// Number of requests completed since the start.
     pub fn answered_in_all(&self) -> u64 {
         let of_each = self.requests.iter();
         let counts = of_each.map(|request| request.succeeded.load(Relaxed) + request.failed.load(Relaxed));
         counts.sum()
     }
 
-    /// Creates counters for these request types. Their positions are those that [`Grpc::answered`] takes.
+    /// Creates counters for these request types. [`Grpc::answered`] takes an index into this list.
     pub fn new(types: impl Iterator<Item = &'static str>) -> Grpc {
         let request = |name| Request {
             name,
@@ -118,7 +118,7 @@ impl Grpc {
         }
     }
 
-    /// Counts an answered request. `kind` is the position of its type, or `None` for an unknown type.
+    /// Records a completed request. `kind` is the index of its type, or `None` for an unknown type.
     pub fn answered(&self, kind: Option<usize>, succeeded: bool, duration: Duration) {
         let other = self.requests.len().saturating_sub(1);
         let Some(request) = self.requests.get(kind.unwrap_or(other)) else {
@@ -133,7 +133,7 @@ impl Grpc {
         request.duration.observe(duration);
     }
 
-    /// Number of answered requests of a type.
+    /// Number of completed requests of a type.
     pub fn answered_of(&self, kind: &str) -> u64 {
         let request = self.requests.iter().find(|request| request.name == kind);
         request.map_or(0, |request| {
@@ -150,7 +150,7 @@ impl Grpc {
         requests.map(|(_, request)| request)
     }
 
-    /// Adds the durations as Nacos names them.
+    /// Adds the durations under their Nacos metric names.
     pub fn render_as_nacos(&self, page: &mut Page) {
         for request in self.used() {
             let labels = [("requestClass", request.name)];
@@ -158,7 +158,7 @@ impl Grpc {
         }
     }
 
-    /// Adds the metrics to the page. Request types without any request are left out, except the first.
+    /// Adds the metrics to the page. Request types without any request are omitted, except the first.
     pub fn render(&self, page: &mut Page) {
         let load = |count: &AtomicU64| count.load(Relaxed);
         for request in self.used() {

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-/// Upper bounds of the buckets in microseconds. A further bucket counts all longer durations.
+/// Upper bounds of the buckets in microseconds. An additional bucket counts all longer durations.
 const BOUNDS_US: [u64; 18] = [
     50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
     2_500_000, 5_000_000, 10_000_000, 30_000_000,
@@ -27,8 +27,7 @@ impl Histogram {
         self.sum_us.fetch_add(us, Relaxed);
     }
 
-    /// Reads the present values. They are read one after another, so recordings meanwhile may be included only in
-    /// part.
+    /// Reads the current values. The read is not atomic, so concurrent observations may be included only in part.
     pub fn read(&self) -> Buckets {
         Buckets {
             bounds: BOUNDS_US.iter().map(|us| *us as f64 / 1e6).collect(),

@@ -1,5 +1,5 @@
-//! Metrics of the HTTP port. Each route has its counters at a fixed position, so counting a request takes three
-//! atomic operations and no map lookup.
+//! Metrics of the HTTP port. Each route has its counters at a fixed index, so counting a request takes three atomic
+//! operations and no map lookup.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -17,9 +17,9 @@ pub struct Http {
     pub in_flight: AtomicU64,
     /// Open connections.
     pub connections: AtomicU64,
-    /// Connections refused because the limit of connections was reached.
+    /// Connections rejected because the connection limit was reached.
     pub refused: AtomicU64,
-    /// Connections that could not be accepted because of an error of the operating system.
+    /// Connections that could not be accepted because of an OS error.
     pub accept_errors: AtomicU64,
     /// Panics in request handlers.
     pub panics: AtomicU64,
@@ -29,13 +29,13 @@ pub struct Http {
 struct Route {
     method: &'static str,
     path: &'static str,
-    /// Number of answers by the first digit of their status, 1 to 5.
+    /// Number of responses by status class, 1xx to 5xx.
     classes: [AtomicU64; 5],
     duration: Histogram,
 }
 
 impl Http {
-    /// Creates counters for these routes, at the same positions.
+    /// Creates counters for these routes, at the same indices.
     pub fn new(routes: impl Iterator<Item = (&'static str, &'static str)>) -> Http {
         let other = std::iter::once(("any", "other"));
         let route = |(method, path)| Route {
@@ -53,7 +53,7 @@ impl Http {
         }
     }
 
-    /// Counts an answered request. `route` is the position of its route, or `None` if it matched no route.
+    /// Records a completed request. `route` is the index of its route, or `None` if it matched no route.
     pub fn answered(&self, route: Option<usize>, status: u16, duration: Duration) {
         let other = self.routes.len().saturating_sub(1);
         let Some(route) = self.routes.get(route.unwrap_or(other)) else {
@@ -66,19 +66,19 @@ impl Http {
         route.duration.observe(duration);
     }
 
-    /// Number of requests answered since the start.
+    /// Number of requests completed since the start.
     pub fn answered_in_all(&self) -> u64 {
         let counts = self.routes.iter().flat_map(|route| route.classes.iter());
         counts.map(|count| count.load(Relaxed)).sum()
     }
 
-    /// Number of requests answered with a status of 5xx since the start.
+    /// Number of 5xx responses since the start.
     pub fn failed_in_all(&self) -> u64 {
         let counts = self.routes.iter().filter_map(|route| route.classes.get(4));
         counts.map(|count| count.load(Relaxed)).sum()
     }
 
-    /// Number of requests that a route has answered.
+    /// Number of completed requests for a route.
     pub fn answered_at(&self, method: &str, path: &str) -> u64 {
         let is_it = |route: &&Route| route.method == method && route.path == path;
         let route = self.routes.iter().find(is_it);
@@ -92,7 +92,7 @@ impl Http {
         self.routes.iter().filter(is_used)
     }
 
-    /// Adds the durations as Nacos names them.
+    /// Adds the durations under their Nacos metric names.
     pub fn render_as_nacos(&self, page: &mut Page) {
         for route in self.used() {
             let labels = [("method", route.method), ("uri", route.path)];
@@ -100,7 +100,7 @@ impl Http {
         }
     }
 
-    /// Adds the metrics to the page. Routes without any request are left out.
+    /// Adds the metrics to the page. Routes without any request are omitted.
     pub fn render(&self, page: &mut Page) {
         for route in self.used() {
             for (count, class) in route.classes.iter().zip(["1xx", "2xx", "3xx", "4xx", "5xx"]) {

@@ -5,7 +5,7 @@
 pub enum Kind {
     /// Counter: never decreases while the process runs.
     Counter,
-    /// Gauge: can rise and fall.
+    /// Gauge: can increase and decrease.
     Gauge,
     /// Histogram: buckets, sum and count.
     Histogram,
@@ -25,12 +25,12 @@ impl Kind {
     }
 }
 
-/// A metric. All its time series share these fields.
+/// A metric family. All its time series share these fields.
 #[derive(Clone, Copy, Debug)]
 pub struct Family {
-    /// Name. Its last word is the unit.
+    /// Name of the metric. Its suffix is the unit.
     pub name: &'static str,
-    /// Type.
+    /// Type of the metric.
     pub kind: Kind,
     /// Description in one sentence.
     pub help: &'static str,

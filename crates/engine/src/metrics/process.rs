@@ -1,4 +1,4 @@
-//! Metrics of this process and machine, as the Linux kernel reports them. On other systems they are left out.
+//! Metrics of this process and machine, as reported by the Linux kernel. They are omitted on other systems.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -30,7 +30,7 @@ pub fn render(page: &mut Page) {
     page.number(&names::SYSTEM_LOAD, &[], machine().load);
 }
 
-/// CPU times of the machine since its start, in ticks.
+/// CPU times of the machine since boot, in ticks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct CpuTimes {
     total: u64,
@@ -38,8 +38,8 @@ struct CpuTimes {
 }
 
 impl CpuTimes {
-    /// Reads the first line as in proc(5), stat: `cpu  USER NICE SYSTEM IDLE IOWAIT IRQ SOFTIRQ STEAL …`. The fields after
-    /// these are part of USER and NICE.
+    /// Parses the first line of the stat format of proc(5): `cpu  USER NICE SYSTEM IDLE IOWAIT IRQ SOFTIRQ STEAL …`.
+    /// The remaining fields are included in USER and NICE.
     fn parse(text: &str) -> Option<CpuTimes> {
         let line = text.lines().next()?.strip_prefix("cpu ")?;
         let times: Result<Vec<u64>, _> = line.split_whitespace().take(8).map(str::parse).collect();
@@ -50,7 +50,7 @@ impl CpuTimes {
         })
     }
 
-    /// Share of the time since the previous call that was not idle; at first since the start of the machine.
+    /// CPU utilization since the previous call, or since boot on the first call.
     fn share_since_last(self) -> f64 {
         static LAST: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
         let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -60,7 +60,7 @@ impl CpuTimes {
         last.1
     }
 
-    /// `None` if no time has passed. The kernel can report a little less idle time than before.
+    /// `None` if no time has passed. The kernel can report slightly less idle time than before.
     fn share_since(self, last: CpuTimes) -> Option<f64> {
         let total = self.total.checked_sub(last.total).filter(|total| *total > 0)?;
         let idle = self.idle.saturating_sub(last.idle);
@@ -68,7 +68,7 @@ impl CpuTimes {
     }
 }
 
-/// Resources that this process has used.
+/// Resource usage of this process.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Usage {
     /// CPU time since the start, in seconds.
@@ -77,7 +77,7 @@ pub struct Usage {
     pub memory_bytes: u64,
 }
 
-/// Resources that this process has used; `None` if the kernel does not report them.
+/// Resource usage of this process; `None` if the kernel does not report it.
 pub fn usage() -> Option<Usage> {
     let (stat, (page_bytes, ticks)) = (Stat::read()?, platform::kernel_units()?);
     Some(Usage {
@@ -86,7 +86,7 @@ pub fn usage() -> Option<Usage> {
     })
 }
 
-/// Explains why connections cannot be accepted. If file descriptors are exhausted, the text also says what to do.
+/// Explains why connections cannot be accepted. If file descriptors are exhausted, the message also says what to do.
 pub fn not_accepted(error: &std::io::Error) -> String {
     let limit = match exhausted_limit(error) {
         Some(FileLimit::Process) => {
@@ -108,7 +108,7 @@ pub struct Machine {
     pub load: f64,
     /// Load average divided by the number of processors, at most 1.
     pub load_share: f64,
-    /// Share of the memory that is not available, from 0 to 1.
+    /// Fraction of the memory that is not available, from 0 to 1.
     pub memory_share: f64,
 }
 
@@ -126,7 +126,7 @@ pub fn machine() -> Machine {
     }
 }
 
-/// Reads lines as in proc(5), meminfo: `MemTotal:       16384 kB`.
+/// Parses lines in the meminfo format of proc(5): `MemTotal:       16384 kB`.
 fn memory_share(meminfo: &str) -> Option<f64> {
     let field = |name: &str| {
         let line = meminfo.lines().find_map(|line| line.strip_prefix(name))?;

@@ -10,11 +10,11 @@ use super::render::Page;
 /// Counters of notifications about changed configs.
 #[derive(Debug, Default)]
 pub struct Push {
-    /// Changed configs named in answers, including those that the first comparison found.
+    /// Changed configs reported in responses, including those found by the initial comparison.
     pub notifications: AtomicU64,
-    /// Listeners refused because a limit was reached.
+    /// Listeners rejected because a limit was reached.
     pub refused: AtomicU64,
-    /// Time from applying a change to the answer that names it, for clients that were already waiting.
+    /// Time from applying a change to the response that reports it, for clients that were already waiting.
     pub delay: Histogram,
 }
 
@@ -32,16 +32,16 @@ impl Push {
 pub struct NamingPush {
     /// Pushes that subscribers acknowledged.
     pub succeeded: AtomicU64,
-    /// Pushes that could not be sent, or were not acknowledged in time. Each is tried again.
+    /// Pushes that could not be sent, or were not acknowledged in time. Each is retried.
     pub failed: AtomicU64,
-    /// Subscriptions refused because a limit was reached.
+    /// Subscriptions rejected because a limit was reached.
     pub refused: AtomicU64,
-    /// Time from the change on this node to the push that contains it. This includes the time for which the change
-    /// waited so that further changes could share the push.
+    /// Time from the change on this node to the push that contains it. This includes the delay for batching it with
+    /// later changes.
     pub delay: Histogram,
     /// Time from a push to its acknowledgement.
     pub cost: Histogram,
-    /// Sum, maximum and count of the same times, in microseconds, since the last reset.
+    /// Sum, maximum and count of the acknowledgement latencies, in microseconds, since the last reset.
     cost_us: AtomicU64,
     cost_max_us: AtomicU64,
     cost_count: AtomicU64,
@@ -54,14 +54,14 @@ pub struct PushState {
     pub total: u64,
     /// Pushes that were acknowledged.
     pub succeeded: u64,
-    /// Average time from a push to its acknowledgement, ms; 0 if there was none.
+    /// Average time from a push to its acknowledgement, in milliseconds; 0 if there was none.
     pub average_ms: f64,
-    /// Longest such time, ms.
+    /// Longest time from a push to its acknowledgement, in milliseconds.
     pub longest_ms: f64,
 }
 
 impl NamingPush {
-    /// Counts a push that was acknowledged after this time.
+    /// Records a push that was acknowledged with this latency.
     pub fn acknowledged(&self, cost: Duration) {
         let us = u64::try_from(cost.as_micros()).unwrap_or(u64::MAX);
         self.succeeded.fetch_add(1, Relaxed);

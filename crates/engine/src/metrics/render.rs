@@ -24,14 +24,14 @@ impl Page {
         }
     }
 
-    /// Adds a value of a counter or gauge. All values of a metric must be added one after another.
+    /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
     pub fn number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
         self.head(family);
         self.sample(family.name, "", labels, None, value.into());
     }
 
-    /// Adds a whole number, which may be larger than a float can represent exactly.
+    /// Adds an integer, which may be larger than a float can represent exactly.
     pub fn count(&mut self, family: &Family, labels: &[Label<'_>], value: u64) {
         self.number(family, labels, value as f64);
     }
@@ -73,7 +73,7 @@ impl Page {
         self.text
     }
 
-    /// Adds a metric that may have no value. It is then known to be supported.
+    /// Adds the header of a metric that may have no samples, to show that the metric is supported.
     pub fn head(&mut self, family: &Family) {
         if self.current != family.name {
             self.current = family.name;

@@ -1,4 +1,4 @@
-//! What only Linux has: figures in `/proc` and `/sys`, inotify, two socket options, and systemd.
+//! Linux-only features: statistics in `/proc` and `/sys`, inotify, two socket options, and systemd.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -13,12 +13,12 @@ use socket2::SockRef;
 
 use super::ServiceState;
 
-/// The text of a file in `/proc` or `/sys`; `None` if the kernel does not offer it.
+/// Reads a file in `/proc` or `/sys`; `None` if the kernel does not provide it.
 pub fn kernel_report(path: impl AsRef<Path>) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
-/// The units of the reports: bytes of a memory page, and clock ticks in a second.
+/// The units used in `/proc`: the page size in bytes, and clock ticks per second.
 pub fn kernel_units() -> Option<(u64, u64)> {
     let ticks = rustix::param::clock_ticks_per_second().max(1);
     Some((rustix::param::page_size() as u64, ticks))
@@ -31,38 +31,38 @@ pub fn open_files() -> Option<u64> {
     Some((descriptors.count() as u64).saturating_sub(1))
 }
 
-/// Makes the system close a connection whose sent data are not acknowledged within this time.
+/// Makes the OS close a connection whose sent data is not acknowledged within this time.
 ///
 /// # Errors
-/// The system refuses the option.
+/// The socket option could not be set.
 pub fn limit_unacknowledged(socket: &SockRef<'_>, within: Duration) -> io::Result<()> {
     socket.set_tcp_user_timeout(Some(within))
 }
 
-/// Makes the system acknowledge received data now. If this fails, the acknowledgement is only delayed.
+/// Makes the OS acknowledge received data immediately. If this fails, the acknowledgement is only delayed.
 pub fn acknowledge_now(socket: &SockRef<'_>) {
     let _ = socket.set_tcp_quickack(true);
 }
 
-/// Reports of the system about files that are renamed into a folder.
+/// inotify watch for files that are renamed into a directory.
 #[derive(Debug)]
 pub struct Renames(OwnedFd);
 
 impl Renames {
-    /// Begins to watch.
+    /// Starts watching the directory.
     ///
     /// # Errors
-    /// This process may watch no further folder.
+    /// This process cannot watch any more directories.
     pub fn of(folder: &Path) -> io::Result<Renames> {
         let reports = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
         inotify::add_watch(&reports, folder, WatchFlags::MOVED_TO)?;
         Ok(Renames(reports))
     }
 
-    /// Waits for a report, or until the time has passed.
+    /// Waits for a notification, or until the timeout expires.
     ///
     /// # Errors
-    /// The system no longer reports.
+    /// Notifications are no longer available.
     pub fn wait(&self, within: Duration) -> io::Result<()> {
         let within = Timespec::try_from(within).map_err(io::Error::other)?;
         match poll(&mut [PollFd::new(&self.0, PollFlags::IN)], Some(&within)) {
@@ -70,17 +70,17 @@ impl Renames {
             Ok(_) => {}
             Err(error) => return Err(error.into()),
         }
-        // The caller looks at the folder itself, so the contents do not matter.
+        // The caller inspects the directory itself, so the content of the event does not matter.
         let mut report = [0; 4_096];
         while rustix::io::read(&self.0, &mut report).is_ok_and(|bytes| bytes > 0) {}
         Ok(())
     }
 }
 
-/// Tells systemd, if it has started this process.
+/// Notifies systemd, if it started this process.
 ///
 /// # Errors
-/// Its socket cannot be written.
+/// The notification socket cannot be written.
 pub fn tell_service_manager(state: ServiceState) -> io::Result<()> {
     sd_notify::notify(&[match state {
         ServiceState::Ready => NotifyState::Ready,
@@ -89,7 +89,7 @@ pub fn tell_service_manager(state: ServiceState) -> io::Result<()> {
     }])
 }
 
-/// Time within which systemd expects [`ServiceState::Alive`]; `None` without its watchdog.
+/// Interval within which systemd expects [`ServiceState::Alive`]; `None` if its watchdog is disabled.
 pub fn watchdog_within() -> Option<Duration> {
     sd_notify::watchdog_enabled()
 }

@@ -1,4 +1,4 @@
-//! Windows and macOS do without the items of `linux.rs`.
+//! Stubs for the items of `linux.rs` on Windows and macOS.
 
 use std::io;
 use std::path::Path;
@@ -23,15 +23,15 @@ pub fn open_files() -> Option<u64> {
     None
 }
 
-/// The limit of the system applies.
+/// Does nothing: the OS default timeout applies.
 pub fn limit_unacknowledged(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
     Ok(())
 }
 
-/// The system decides when it acknowledges.
+/// Does nothing: the OS decides when to acknowledge.
 pub fn acknowledge_now(_: &SockRef<'_>) {}
 
-/// Renamed files are not reported, so there is no such value.
+/// Uninhabited, because rename notifications are not supported.
 #[derive(Debug)]
 pub enum Renames {}
 

@@ -1,4 +1,4 @@
-//! What Linux and macOS have in common.
+//! Platform code shared by Linux and macOS.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
@@ -12,16 +12,16 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpSocket;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The environment variable with the folder of the user.
+/// The environment variable with the user's home directory.
 pub const HOME_VARIABLE: &str = "HOME";
 
-/// The editor of users who have chosen none.
+/// The default editor.
 pub const EDITOR: &str = "vi";
 
-/// The most open files that macOS grants if it reports no maximum: `OPEN_MAX` in setrlimit(2).
+/// The open file limit that macOS grants if it reports no maximum: `OPEN_MAX` in setrlimit(2).
 const MACOS_FILES_MAX: u64 = 10_240;
 
-/// The requests to stop this process: SIGTERM and Ctrl-C.
+/// The shutdown signals: SIGTERM and Ctrl-C.
 #[derive(Debug)]
 pub struct StopSignals {
     terminate: Signal,
@@ -29,10 +29,10 @@ pub struct StopSignals {
 }
 
 impl StopSignals {
-    /// From now on, these signals no longer end the process.
+    /// Installs the handlers, so that these signals no longer terminate the process.
     ///
     /// # Errors
-    /// The system refuses the handlers.
+    /// The handlers could not be installed.
     pub fn listen() -> io::Result<StopSignals> {
         Ok(StopSignals {
             terminate: signal(SignalKind::terminate())?,
@@ -49,15 +49,15 @@ impl StopSignals {
     }
 }
 
-/// The signal SIGHUP.
+/// The SIGHUP signal.
 #[derive(Debug)]
 pub struct Hangups(Signal);
 
 impl Hangups {
-    /// From now on, the signal no longer ends the process.
+    /// Installs the handler, so that the signal no longer terminates the process.
     ///
     /// # Errors
-    /// The system refuses the handler.
+    /// The handler could not be installed.
     pub fn listen() -> io::Result<Hangups> {
         signal(SignalKind::hangup()).map(Hangups)
     }
@@ -68,14 +68,14 @@ impl Hangups {
     }
 }
 
-/// Soft limit of open files; `None` if there is none.
+/// Soft open file limit; `None` if unlimited.
 pub fn open_files_max() -> Option<u64> {
     getrlimit(Resource::Nofile).current
 }
 
-/// Raises the limit of open files to the maximum allowed for this process. Shells and service managers usually set it
-/// to 1024, for programs that use `select`, but each client connection needs one. If this fails, the current limit
-/// remains.
+/// Raises the open file limit to the maximum allowed for this process. Shells and service managers usually set it to
+/// 1024, for programs that use `select`, but each client connection needs a file descriptor. If this fails, the current
+/// limit remains.
 pub fn raise_open_files() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let current = match maximum {
@@ -88,12 +88,12 @@ pub fn raise_open_files() {
 /// Lets a restarted server listen before the connections of its predecessor have timed out.
 ///
 /// # Errors
-/// The system refuses the option.
+/// The socket option could not be set.
 pub fn allow_restart(socket: &TcpSocket) -> io::Result<()> {
     socket.set_reuseaddr(true)
 }
 
-/// By this a change of a file is detected. The time of modification is not enough: tools that copy files keep it, and
+/// File metadata used to detect changes. The modification time is not enough: tools that copy files preserve it, and
 /// two certificates often have the same size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileStamp {
@@ -105,7 +105,7 @@ pub struct FileStamp {
 }
 
 impl FileStamp {
-    /// The present stamp; `None` if the file cannot be examined.
+    /// The current stamp; `None` if the file's metadata cannot be read.
     pub fn of(path: &Path) -> Option<FileStamp> {
         let about = fs::metadata(path).ok()?;
         Some(FileStamp {
@@ -122,18 +122,18 @@ pub fn path_of(bytes: &[u8]) -> PathBuf {
     OsStr::from_bytes(bytes).into()
 }
 
-/// Opens the file whose lock stands for a whole folder.
+/// Opens the file that is locked in order to lock a directory.
 ///
 /// # Errors
-/// It cannot be opened.
+/// The file cannot be opened.
 pub fn folder_lock(folder: &Path) -> io::Result<File> {
     File::open(folder)
 }
 
-/// Gives a file to the owner of a folder.
+/// Changes the owner of a file to the owner of a directory.
 ///
 /// # Errors
-/// This process may not do that.
+/// This process is not permitted to change the owner.
 pub fn give_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
     let owner = fs::metadata(folder)?;
     if file.metadata()?.uid() != owner.uid() {
@@ -142,17 +142,17 @@ pub fn give_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether the mode of a file gives any right to others than its owner.
+/// Whether the mode of a file grants any permission to users other than its owner.
 pub fn is_open_to_others(about: &Metadata) -> bool {
     about.mode() & 0o077 != 0
 }
 
-/// Whether the mode of a file lets its owner run it.
+/// Whether the mode of a file lets its owner execute it.
 pub fn is_executable(about: &Metadata) -> bool {
     about.mode() & 0o100 != 0
 }
 
-/// Makes a file executable for every user who can read it, or for nobody.
+/// Makes a file executable for every user who can read it, or for no user.
 ///
 /// # Errors
 /// The mode cannot be read, or the file cannot be made executable.
@@ -167,13 +167,13 @@ pub fn set_executable(path: &Path, is_executable: bool) -> io::Result<()> {
         return Ok(());
     }
     match fs::set_permissions(path, fs::Permissions::from_mode(mode)) {
-        // Volumes of Windows show all files as executable, and do not let that be changed.
+        // Windows volumes show all files as executable, and do not allow changing that.
         Err(_) if !is_executable => Ok(()),
         set => set,
     }
 }
 
-/// Runs a command line of the user through the shell, with a file as its last argument.
+/// Runs a user-supplied command line through the shell, with a file as its last argument.
 ///
 /// # Errors
 /// The shell cannot be started.

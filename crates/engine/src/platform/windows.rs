@@ -10,18 +10,18 @@ use std::process::{Command, ExitStatus};
 use tokio::net::TcpSocket;
 use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
 
-/// The environment variable with the folder of the user.
+/// The environment variable with the user's home directory.
 pub const HOME_VARIABLE: &str = "USERPROFILE";
 
-/// The editor of users who have chosen none.
+/// The default editor.
 pub const EDITOR: &str = "notepad";
 
-/// The requests to stop this process: Ctrl-C, Ctrl-Break, and closing its window.
+/// The shutdown events: Ctrl-C, Ctrl-Break, and closing the console window.
 #[derive(Debug)]
 pub struct StopSignals(CtrlC, CtrlBreak, CtrlClose);
 
 impl StopSignals {
-    /// From now on, these events no longer end the process at once.
+    /// Installs the handlers, so that these events no longer terminate the process immediately.
     pub fn listen() -> io::Result<StopSignals> {
         Ok(StopSignals(ctrl_c()?, ctrl_break()?, ctrl_close()?))
     }
@@ -52,20 +52,21 @@ impl Hangups {
     }
 }
 
-/// Windows has no such limit.
+/// Always `None`: Windows has no open file limit.
 pub fn open_files_max() -> Option<u64> {
     None
 }
 
-/// Windows has no such limit.
+/// Does nothing: Windows has no open file limit.
 pub fn raise_open_files() {}
 
-/// Windows allows that in any case. Its `SO_REUSEADDR` would let two servers listen on one port.
+/// Does nothing: Windows always lets a restarted server bind its port. Its `SO_REUSEADDR` would let two servers listen
+/// on one port.
 pub fn allow_restart(_: &TcpSocket) -> io::Result<()> {
     Ok(())
 }
 
-/// By this a change of a file is detected.
+/// File metadata used to detect changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileStamp {
     size: u64,
@@ -74,7 +75,7 @@ pub struct FileStamp {
 }
 
 impl FileStamp {
-    /// The present stamp; `None` if the file cannot be examined.
+    /// The current stamp; `None` if the file's metadata cannot be read.
     pub fn of(path: &Path) -> Option<FileStamp> {
         let about = fs::metadata(path).ok()?;
         Some(FileStamp {
@@ -90,34 +91,34 @@ pub fn path_of(bytes: &[u8]) -> PathBuf {
     String::from_utf8_lossy(bytes).into_owned().into()
 }
 
-/// A folder cannot be locked, so this opens an empty file in it.
+/// A directory cannot be locked, so this opens an empty file in it.
 pub fn folder_lock(folder: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.write(true).create(true).truncate(false);
     options.open(folder.join(".lock"))
 }
 
-/// Files inherit the permissions of their folder.
+/// Does nothing: files inherit the permissions of their directory.
 pub fn give_to_owner_of(_: &Path, _: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Files have no mode.
+/// Windows files have no Unix mode.
 pub fn is_open_to_others(_: &Metadata) -> bool {
     false
 }
 
-/// Files have no mode.
+/// Windows files have no Unix mode.
 pub fn is_executable(_: &Metadata) -> bool {
     false
 }
 
-/// Files have no mode.
+/// Does nothing: Windows files have no Unix mode.
 pub fn set_executable(_: &Path, _: bool) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs a command line of the user through `cmd`, with a file as its last argument.
+/// Runs a user-supplied command line through `cmd`, with a file as its last argument.
 pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
     // With `/S`, `cmd` removes only the outer quotes. A path cannot contain any.
     let line = format!("/D /S /C \"{command} \"{}\"\"", file.display());

@@ -15,15 +15,15 @@ use super::plan::{CheckFailure, Probe, ProbeResult};
 use crate::clock;
 use domain::naming::{Checker, HttpCheck};
 
-/// Time limit for resolving a name, and again for opening a connection. Exceeding it counts as a failed check
+/// Timeout for resolving a name, and separately for opening a connection. A timeout counts as a failed check
 /// (nacos-protocol.md, "Services over HTTP").
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Time limit for sending a request and receiving the first line of the answer.
+/// Timeout for sending a request and receiving the status line of the response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum number of names that are resolved at the same time. A lookup cannot be cancelled: if the resolver does not
-/// answer, it blocks a thread for half a minute, and the whole process shares these threads.
+/// Maximum number of concurrent name lookups. A lookup cannot be cancelled: if the resolver does not respond, it blocks
+/// a thread for half a minute, and the whole process shares these threads.
 const LOOKUPS_MAX: usize = 8;
-/// Maximum number of bytes read of an answer. Only its first line is needed.
+/// Maximum number of response bytes read. Only the status line is needed.
 const ANSWER_BYTES_MAX: usize = 512;
 /// Identifies this server to the checked instances.
 const USER_AGENT: &str = concat!("rnacos-check/", env!("CARGO_PKG_VERSION"));
@@ -33,11 +33,11 @@ const USER_AGENT: &str = concat!("rnacos-check/", env!("CARGO_PKG_VERSION"));
 pub struct Asker {
     /// Decides which addresses may be contacted.
     pub guard: Guard,
-    /// Time limit for resolving a name, and again for connecting.
+    /// Timeout for resolving a name, and separately for connecting.
     pub connect_timeout: Duration,
-    /// Time limit for request and answer.
+    /// Timeout for the request and its response.
     pub answer_timeout: Duration,
-    /// Limits the lookups of names ([`LOOKUPS_MAX`]).
+    /// Limits concurrent name lookups ([`LOOKUPS_MAX`]).
     pub(super) lookups: Arc<Semaphore>,
 }
 
@@ -86,8 +86,8 @@ impl Asker {
         }
     }
 
-    /// The first address of a name. The caller passes this same address to the guard and to `connect`. If the name were
-    /// resolved again in between, it could lead past the guard to another address.
+    /// Resolves a name to its first address. The caller passes this same address to the guard and to `connect`. If the
+    /// name were resolved again in between, a different address could bypass the guard.
     async fn look_up(&self, host: &str, port: u16) -> Result<SocketAddr, ProbeResult> {
         let room = Arc::clone(&self.lookups).acquire_owned();
         let Ok(Ok(room)) = timeout(self.connect_timeout, room).await else {
@@ -129,7 +129,7 @@ impl Asker {
         match timeout(self.answer_timeout, exchange).await {
             Ok(Some(status)) if status == check.expected => Ok(()),
             // The instance is reachable but busy or redirects. Nacos marks it unhealthy only after several such
-            // answers, but at once after any other unexpected status.
+            // responses, but immediately after any other unexpected status.
             Ok(Some(status @ (301 | 302 | 303 | 307 | 308 | 503))) => {
                 Err(ProbeResult::Ill(CheckFailure::Status(status)))
             }
@@ -158,7 +158,7 @@ fn head(host: &str, port: u16, check: &HttpCheck) -> String {
     head
 }
 
-/// The status of an HTTP answer; `None` if the answer is not HTTP.
+/// Reads the status of an HTTP response; `None` if the response is not HTTP.
 async fn status(stream: &mut TcpStream) -> Option<u16> {
     let mut answer = [0; ANSWER_BYTES_MAX];
     let mut read = 0;

@@ -5,8 +5,7 @@ use std::ops::RangeInclusive;
 
 use domain::model::Subnet;
 
-/// Metadata services of clouds, which give credentials to any process on the machine. Link-local ones are refused
-/// anyway.
+/// Cloud metadata services, which give credentials to any process on the machine. Link-local ones are rejected anyway.
 const METADATA: [IpAddr; 4] = [
     // Alibaba Cloud
     IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
@@ -19,7 +18,7 @@ const METADATA: [IpAddr; 4] = [
 ];
 
 /// Decides which addresses health checks may contact. Only addresses that can belong to an instance on another machine
-/// are allowed. Refused are loopback, link-local, multicast and unspecified addresses, and metadata services of clouds.
+/// are allowed. Loopback, link-local, multicast and unspecified addresses and cloud metadata services are rejected.
 #[derive(Clone, Debug)]
 pub struct Guard {
     /// Networks that are always allowed.
@@ -35,13 +34,13 @@ impl Default for Guard {
 }
 
 impl Guard {
-    /// Allows these networks in addition, and only these ports.
+    /// Creates a guard that additionally allows these networks, and allows only these ports.
     pub fn new(allowed: Vec<Subnet>, ports: Vec<RangeInclusive<u16>>) -> Guard {
         Guard { allowed, ports }
     }
 
-    /// True if a check may contact this address. Names must be resolved before; the address checked here must be the
-    /// one that is connected to.
+    /// True if a check may contact this address. Names must be resolved first; the address checked here must be the one
+    /// that is connected to.
     pub fn allows(&self, address: IpAddr, port: u16) -> bool {
         let address = address.to_canonical();
         if port == 0 || !self.ports.iter().any(|ports| ports.contains(&port)) {

@@ -9,10 +9,10 @@
 //!                                                └─ changes of health, in batches ─▶ the log
 //! ```
 //!
-//! Checks of an instance are made by the node that is responsible for its service. Anyone who may register instances
-//! chooses the addresses, and could so make this node send requests into the internal network. Checks are therefore off
-//! unless an operator enables them. They never contact this machine or link-local addresses ([`Guard`]), follow no
-//! redirects and read only one line of an answer. A node makes at most 64 checks at a time.
+//! An instance is checked by the node that is responsible for its service. Any user who may register instances chooses
+//! the addresses, and could thereby make this node send requests into the internal network. Checks are therefore
+//! disabled unless an operator enables them. They never contact this machine or link-local addresses ([`Guard`]),
+//! follow no redirects and read only one line of a response. A node runs at most 64 checks concurrently.
 //!
 //! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
 //! readers see.

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Checker, ClusterMetadata, Replicated};
 
-/// Number of equal results in a row that change the health of an instance (Nacos: `checkTimes`).
+/// Number of consecutive equal results that change the health of an instance (Nacos: `checkTimes`).
 const EQUAL_RESULTS: u8 = 3;
-/// Delay before the first check of an instance, ms. Up to [`SPREAD_MS`] is added.
+/// Delay before the first check of an instance, in milliseconds. Up to [`SPREAD_MS`] is added.
 const FIRST_MS: u64 = 2_000;
-/// Range of the additional delay, ms. It depends on a hash of the instance, so that the first checks after a start are
-/// spread over time.
+/// Range of the jitter, in milliseconds. It depends on a hash of the instance, so that the first checks after startup
+/// are spread over time.
 const SPREAD_MS: u64 = 5_000;
-/// Interval at which an instance is looked at again while another node is responsible for it, ms.
+/// Interval at which an instance is reconsidered while another node is responsible for it, in milliseconds.
 const NOT_OURS_MS: u64 = 5_000;
 
 /// Identifies an instance.
@@ -23,49 +23,49 @@ pub type InstanceKey = (ServiceKey, Endpoint);
 /// Why a check has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckFailure {
-    /// Nobody listens on the port.
+    /// The connection was refused.
     #[error("connection refused")]
     Refused,
-    /// No connection was opened in time, or the network reports an error.
+    /// The connection attempt timed out, or the network reported an error.
     #[error("no connection")]
     NoConnection,
-    /// The host name has no address.
+    /// The host name could not be resolved.
     #[error("host name not found")]
     UnknownHost,
-    /// The instance has accepted the connection, but did not answer in time, or not with HTTP.
+    /// The instance accepted the connection, but did not respond in time, or not with HTTP.
     #[error("no HTTP response")]
     NoResponse,
-    /// The answer has another status than the expected one.
+    /// The response has an unexpected status.
     #[error("HTTP status {0}")]
     Status(u16),
 }
 
-/// The last check of an instance that was made.
+/// The most recent check of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastCheck {
-    /// When it was made, ms of the schedule.
+    /// Time of the check, in milliseconds on the schedule's clock.
     pub at_ms: u64,
-    /// Why it has failed; `None` if it has passed.
+    /// Why the check failed; `None` if it passed.
     pub failure: Option<CheckFailure>,
-    /// Number of failed checks in a row.
+    /// Number of consecutive failed checks.
     pub failures: u32,
 }
 
 /// Result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeResult {
-    /// The instance answers as expected.
+    /// The instance responded as expected.
     Well {
-        /// Time until the answer, ms.
+        /// Response time, in milliseconds.
         took_ms: u64,
     },
-    /// The instance does not answer in time, or reports that it is busy.
+    /// The instance did not respond in time, or reported that it is busy.
     Ill(CheckFailure),
-    /// The connection was refused, or the answer is not the expected one.
+    /// The connection was refused, or the response was unexpected.
     Dead(CheckFailure),
-    /// No check was made because the operator does not allow it. The health stays as it is.
+    /// The check was skipped because the operator does not allow it. The health is unchanged.
     Forbidden,
-    /// No check was made because too many names are being resolved. The health stays as it is.
+    /// The check was skipped because too many name lookups are in progress. The health is unchanged.
     Unasked,
 }
 
@@ -87,9 +87,9 @@ pub struct Probe {
 pub struct ProbeSchedule {
     clusters: BTreeMap<(ServiceKey, Arc<str>), Cluster>,
     instances: BTreeMap<InstanceKey, Checked>,
-    /// Checks by time and number. An entry is outdated if its instance has another number.
+    /// Checks by due time and sequence number. An entry is stale if its instance has a different number.
     due: BTreeMap<(u64, u64), InstanceKey>,
-    /// The last number assigned.
+    /// The last sequence number assigned.
     newest: u64,
     /// Number of clusters seen so far with a checker of type MYSQL, which is not supported.
     pub mysql_seen: u64,
@@ -98,7 +98,7 @@ pub struct ProbeSchedule {
 #[derive(Debug)]
 struct Cluster {
     checker: Arc<Checker>,
-    /// Port for checks; `None`: that of the instance.
+    /// Port for checks; `None` to use the instance's port.
     port: Option<u16>,
 }
 
@@ -106,12 +106,12 @@ struct Cluster {
 struct Checked {
     /// Health in the replicated state.
     healthy: bool,
-    /// The last result, and how many times in a row it was the same.
+    /// The last result, and how many consecutive checks had it.
     equal: (bool, u8),
-    /// Moving average of the response time within the bounds of the checker, ms. It is also the interval between
-    /// checks.
+    /// Moving average of the response time within the bounds of the checker, in milliseconds. It is also the interval
+    /// between checks.
     normal_ms: u64,
-    /// Number of the check that is due or in progress.
+    /// Sequence number of the check that is due or in progress.
     number: u64,
     last: Option<LastCheck>,
 }
@@ -206,7 +206,7 @@ impl ProbeSchedule {
         }
     }
 
-    /// Replaces everything by the present replicated state.
+    /// Replaces all entries with the current replicated state.
     pub fn replace_all(&mut self, now_ms: u64, rows: impl IntoIterator<Item = Replicated>) {
         self.clusters.clear();
         self.instances.clear();
@@ -222,7 +222,7 @@ impl ProbeSchedule {
             self.clusters.remove(&place);
             return;
         };
-        // The text was validated before it was stored. If it cannot be parsed all the same, no checks are made.
+        // The checker was validated before it was stored. If it still cannot be parsed, no checks are run.
         let checker = Checker::parse(&set.checker).unwrap_or(Checker::None);
         self.mysql_seen += u64::from(checker == Checker::Mysql);
         let cluster = Cluster {
@@ -320,7 +320,7 @@ impl ProbeSchedule {
         }
     }
 
-    /// Stores the result of a check. Returns the new health if the replicated state has to change.
+    /// Records the result of a check. Returns the new health if the replicated state has to change.
     pub fn found(&mut self, now_ms: u64, probe: Probe, found: ProbeResult) -> Option<(InstanceKey, bool)> {
         let bounds = Bounds::of(&probe.checker);
         let checked = self.instances.get_mut(&probe.place)?;
@@ -346,11 +346,11 @@ impl ProbeSchedule {
         let is_change = sure && asked && checked.healthy != well;
         let at_ms = now_ms + checked.normal_ms;
         self.plan_at(at_ms, probe.place.clone());
-        // Returned with every further result until the replicated state has changed, because a proposal may fail.
+        // Returned with every later result until the replicated state has changed, because a proposal may fail.
         is_change.then_some((probe.place, well))
     }
 
-    /// The last check of an instance, if it was made by this node and no other node has become responsible since.
+    /// The last check of an instance, if this node ran it and no other node has become responsible since.
     pub fn last_check(&self, place: &InstanceKey) -> Option<LastCheck> {
         self.instances.get(place)?.last
     }

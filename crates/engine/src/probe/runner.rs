@@ -18,18 +18,18 @@ use crate::clock;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Checker, Replicated};
 
-/// Maximum number of checks in progress on a node. Others wait.
+/// Maximum number of concurrent checks on a node. Additional ones wait.
 pub const UNDER_WAY_MAX: usize = 64;
-/// Interval at which the schedule is looked at if nothing is due.
+/// Interval at which the schedule is polled if nothing is due.
 const IDLE: Duration = Duration::from_secs(60);
-/// Maximum number of changes of health that wait to be reported. Further ones are dropped; the next check of the
-/// instance finds them again.
+/// Maximum number of health changes waiting to be reported. Additional ones are dropped; the next check of the instance
+/// detects them again.
 const WAITING_MAX: usize = 65_536;
 
 /// Which checks an operator allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Allowed {
-    /// None. Instances keep the health with which they were registered.
+    /// No checks. Instances keep the health with which they were registered.
     #[default]
     Off,
     /// Only checks that open a TCP connection.
@@ -38,8 +38,8 @@ pub enum Allowed {
     All,
 }
 
-/// Writes changes of health to the log, at most as many as one command takes. It completes in case of failure, too: the
-/// next checks find the same changes again.
+/// Writes health changes to the log, at most as many as fit in one command. The future also completes on failure: the
+/// next checks detect the same changes again.
 pub type Report =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
@@ -47,11 +47,11 @@ pub type Report =
 pub struct ProbesParts {
     /// Which checks are allowed.
     pub allowed: Allowed,
-    /// Makes the checks.
+    /// Runs the checks.
     pub asker: Arc<Asker>,
     /// True for services that this node is responsible for.
     pub is_ours: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
-    /// Writes changes of health to the log.
+    /// Writes health changes to the log.
     pub report: Report,
     /// Maximum number of changes in one report.
     pub report_max: usize,
@@ -83,7 +83,7 @@ struct Work {
 }
 
 impl Probes {
-    /// Starts without instances.
+    /// Creates the health checker without instances.
     pub fn new(parts: ProbesParts) -> Arc<Probes> {
         Arc::new(Probes {
             plan: Mutex::default(),
@@ -96,7 +96,7 @@ impl Probes {
         })
     }
 
-    /// True if checks are disabled; changes of the replicated state need not be passed on then.
+    /// True if checks are disabled, in which case changes of the replicated state need not be delivered.
     pub fn is_off(&self) -> bool {
         self.parts.allowed == Allowed::Off
     }
@@ -120,7 +120,7 @@ impl Probes {
         }
     }
 
-    /// Replaces everything by the present replicated state, after a start or a snapshot.
+    /// Replaces all entries with the current replicated state, at startup or after a snapshot.
     pub fn replace_all(&self, rows: impl IntoIterator<Item = Replicated>) {
         if self.is_off() {
             return;
@@ -139,7 +139,7 @@ impl Probes {
         }
     }
 
-    /// The last checks of instances that this node has made, each with its age.
+    /// The last checks that this node ran for these instances, each with its age.
     pub fn last_checks(&self, places: &[InstanceKey]) -> Vec<Option<(Duration, LastCheck)>> {
         let (now_ms, plan) = (self.now_ms(), self.lock());
         let last = places.iter().map(|place| {
@@ -152,7 +152,7 @@ impl Probes {
     /// Runs checks; never returns.
     ///
     /// # Cancel safety
-    /// Dropping the future drops checks in progress. Later checks find the same results.
+    /// Dropping the future cancels the checks in progress. Later checks produce the same results.
     pub async fn run(self: Arc<Self>) {
         if self.is_off() {
             return;
@@ -181,7 +181,7 @@ impl Probes {
         }
     }
 
-    /// Starts checks that are due, up to the limit. Returns when to call it again.
+    /// Starts the checks that are due, up to the limit. Returns the time of the next call.
     fn begin_due(&self, work: &mut Work) -> Instant {
         let mut plan = self.lock();
         let now_ms = self.now_ms();
@@ -233,7 +233,7 @@ impl Probes {
         }
     }
 
-    /// Reports all waiting changes at once, unless a report is in progress. Reports therefore grow under load.
+    /// Reports all pending changes in one batch, unless a report is in progress. Batches therefore grow under load.
     fn begin_report(&self, work: &mut Work) {
         if work.reporting.is_some() || work.waiting.is_empty() {
             return;
@@ -258,7 +258,7 @@ impl Probes {
     }
 }
 
-/// Completes with the report; never if there is none.
+/// Completes when the report in progress does; never if there is none.
 async fn reported(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
     match reporting {
         Some(reporting) => reporting.await,

@@ -1,4 +1,4 @@
-//! Checks of real listeners on loopback. Time is virtual, so that pauses of seconds take none.
+//! Health checks against real listeners on loopback. Time is virtual, so that delays of seconds take no real time.
 
 use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -43,7 +43,7 @@ fn cluster(checker: &str) -> Replicated {
 
 type HealthReports = mpsc::Receiver<(u16, bool)>;
 
-/// Running checks whose reports are applied to the schedule, as the log would do it.
+/// Starts health checks whose reports are applied to the schedule, as the log would apply them.
 fn start(allowed: Allowed, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probes>, HealthReports) {
     let (sender, told) = mpsc::channel(1_000);
     let probes: Arc<Mutex<Option<Arc<Probes>>>> = Arc::default();
@@ -74,7 +74,7 @@ fn start(allowed: Allowed, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probe
     (made, told)
 }
 
-/// Answers every request with the status that is set at present, and counts requests.
+/// Responds to every request with the currently configured status, and counts requests.
 async fn http_server(status: Arc<AtomicU16>, asked: Arc<AtomicUsize>, shutdown: &Shutdown) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
@@ -144,7 +144,7 @@ async fn an_answer_is_as_expected_or_not_and_no_redirect_is_followed() {
     shutdown.begin();
 }
 
-/// Connects but sends nothing, so that the time limit for an answer expires.
+/// The server accepts the connection but sends nothing, so the response timeout expires.
 #[tokio::test(start_paused = true)]
 async fn who_does_not_answer_is_ill() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -163,7 +163,7 @@ async fn who_does_not_answer_is_ill() {
     );
 }
 
-/// A name is treated like its address and does not lead past the guard.
+/// A host name is treated like its address and cannot bypass the guard.
 #[tokio::test]
 async fn a_name_is_judged_by_its_address() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -188,7 +188,7 @@ async fn a_name_is_judged_by_its_address() {
     assert_eq!(strict.ask(&probe).await, ProbeResult::Forbidden);
 }
 
-/// If checks are not allowed, none is made and the health stays as registered.
+/// If checks are not allowed, none is run and the health stays as registered.
 #[tokio::test(start_paused = true)]
 async fn nobody_is_asked_unless_the_operator_allows_it() {
     for (allowed, networks, checker) in [

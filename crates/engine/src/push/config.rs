@@ -20,66 +20,66 @@ use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
 
-/// Maximum number of watches added, removed or copied under one lock, which takes about 50 µs. The applier needs the
-/// same lock.
+/// Maximum number of watches added, removed or copied per lock acquisition, which takes about 50 µs. The applier needs
+/// the same lock.
 pub(super) const LOCKED_STEP: usize = 256;
 
-/// Number of watchers that are marked before other tasks of the thread may run.
+/// Number of watchers that are marked before the task yields.
 const MARKS_PER_TURN: usize = 1_024;
 
-/// Error: there is no room for another watch.
+/// Error: the memory budget for watches is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many configs are being listened to on this node, or by this client")]
 pub struct TooManyWatches;
 
-/// The configs that clients of this node listen to, and the means to wake these clients.
+/// Tracks the configs that this node's clients listen to, and wakes these clients on changes.
 #[derive(Debug, Default)]
 pub struct ConfigPush {
     shared: Mutex<ConfigListeners>,
     /// Wakes the pusher.
     changed: Notify,
-    /// Number of the last change of which a [`Newcomer`] must be told.
+    /// Sequence number of the last change that a [`Newcomer`] must be notified of.
     newcomers: watch::Sender<u64>,
     /// Counters.
     pub metrics: Push,
-    /// Watches of patterns.
+    /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ConfigKey>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct ConfigListeners {
     pub(super) listeners: Listeners<ConfigKey, HeldVersion, Arc<ConfigWatcher>>,
-    /// Number of the clients that wait in a long poll.
+    /// Number of clients that are waiting in a long poll.
     pub(super) long_polls: usize,
-    /// The last changes, for clients that connect after them.
+    /// Recent changes, for clients that connect after them.
     pub(super) recent: Recent,
     /// Watched configs that have changed and whose clients have not been marked yet. There is at most one entry for
     /// each watched config.
     due: HashMap<ConfigKey, DueChange>,
-    /// Set if the whole state was replaced, so that every client has to compare all its configs.
+    /// Set if the entire state was replaced, so that every client has to compare all its configs.
     reloaded: Option<Instant>,
 }
 
-/// The changes of a config since the pusher last looked.
+/// The changes of a config since the pusher last processed it.
 #[derive(Debug)]
 struct DueChange {
     /// Time of the first change.
     since: Instant,
     /// The config before and after the change if there was exactly one; `None` after several.
     ///
-    /// NOTE: several changes must not be merged into "before the first, after the last". If a content changes from 1 to
-    /// 2 and back to 1, nothing seems to have changed. A client that has read 2 in between would then keep it.
+    /// NOTE: several changes must not be merged into "before the first, after the last". If the content changes from 1
+    /// to 2 and back to 1, nothing seems to have changed. A client that has read 2 in between would then keep it.
     once: Option<Box<(Versions, Versions)>>,
 }
 
 impl DueChange {
-    /// True if the content visible to this client has changed, or may have. A needless notification costs two calls of
-    /// the client: publishing a beta version for one of 10,000 listeners would cause 19,998. A missing notification
-    /// means that the client keeps an outdated config.
+    /// True if the content visible to this client has changed, or may have. An unnecessary notification costs two
+    /// client requests: publishing a beta version for one of 10,000 listeners would cause 19,998. A missing
+    /// notification means that the client keeps an outdated config.
     ///
-    /// The Java server notifies all listeners. This one leaves out clients for which the content is the same before and
-    /// after the change. The MD5 that a client has last sent is not considered, because the client may have read
-    /// another content since.
+    /// The Java server notifies all listeners. This server skips clients for which the content is the same before and
+    /// after the change. The MD5 that a client last sent is not considered, because the client may have read different
+    /// content since.
     fn concerns(&self, watcher: &ConfigWatcher) -> bool {
         match self.once.as_deref() {
             None => true,
@@ -92,7 +92,7 @@ impl DueChange {
 }
 
 impl ConfigPush {
-    /// Starts without watches. Listeners that exceed the capacity are refused ([`Listeners::has_room`]).
+    /// Creates an instance without watches. Listeners that exceed the capacity are rejected ([`Listeners::has_room`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
         let push = ConfigPush::default();
         push.lock().listeners = Listeners::new(capacity);
@@ -158,7 +158,7 @@ impl ConfigPush {
     /// Notifies clients of changes; never returns.
     ///
     /// # Cancel safety
-    /// Changes that were taken but not passed on are lost. Drop the future only when no client is waiting any more.
+    /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
     pub async fn run(self: Arc<Self>) {
         tokio::join!(self.run_configs(), self.fuzzy.run());
     }
@@ -200,8 +200,8 @@ impl ConfigPush {
 
     /// Marks all clients that watch a config and are affected by the change.
     ///
-    /// The watches of a config are visited from the last to the first, a few under each lock. The list may change in
-    /// between, but no client is missed. A removed watch is replaced by the last one of the list, which was already
+    /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
+    /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already
     /// visited. A new watch was added after the change, so its client sees the change when it compares.
     async fn mark_watchers(&self, key: &ConfigKey, change: &DueChange, marked: &mut usize) {
         let mut below = usize::MAX;
@@ -224,7 +224,7 @@ impl ConfigPush {
         }
     }
 
-    /// Registers a client without watches. `id` is that of its gRPC connection, empty for a long poll.
+    /// Registers a client without watches. `id` is the ID of its gRPC connection, empty for a long poll.
     pub fn open(
         self: &Arc<Self>,
         id: &str,
@@ -239,10 +239,10 @@ impl ConfigPush {
         Watch::new(Arc::clone(self), id, watcher)
     }
 
-    /// Registers a client that is expected to listen to configs of a namespace but has not named them yet. `namespace`
-    /// may have any of its spellings.
+    /// Registers a client that is expected to listen to configs in a namespace but has not specified them yet.
+    /// `namespace` may be any alias of the namespace.
     pub fn expect(self: &Arc<Self>, namespace: &str) -> Newcomer {
-        // The subscription comes first, so that no change in between is missed.
+        // Subscribe first, so that no change in between is missed.
         let last_change = self.newcomers.subscribe();
         Newcomer::new(
             Arc::clone(self),
@@ -304,7 +304,7 @@ impl ConfigPush {
         (all, matching)
     }
 
-    /// Configs that clients of an address listen to, and the version that they have.
+    /// The configs that clients at an address listen to, and the version that they have.
     pub fn listened_from(&self, ip: &str) -> BTreeMap<ConfigKey, HeldVersion> {
         let shared = self.lock();
         let watchers = shared
@@ -317,8 +317,7 @@ impl ConfigPush {
             .collect()
     }
 
-    /// What the clients of some addresses listen to: for each client its watcher and the configs. `is_wanted` gets an
-    /// address.
+    /// Returns the watcher and the configs of each client whose address `is_wanted` accepts.
     pub fn watched_from(
         &self,
         is_wanted: impl Fn(&str) -> bool,
@@ -336,8 +335,8 @@ impl ConfigPush {
             .collect()
     }
 
-    /// Notifies the clients that listen to a config once more. `is_wanted` gets each client and the version that it has.
-    /// Returns their number.
+    /// Notifies the listeners of a config again. `is_wanted` selects them by client and by the version that the client
+    /// has. Returns the number of notified clients.
     pub fn notify_again(
         &self,
         key: &ConfigKey,
@@ -358,7 +357,7 @@ impl ConfigPush {
         late.len()
     }
 
-    /// Number of the clients that wait in a long poll.
+    /// Number of clients that are waiting in a long poll.
     pub fn long_polls(&self) -> usize {
         self.lock().long_polls
     }
@@ -376,7 +375,7 @@ impl ConfigPush {
     }
 }
 
-/// Lets other tasks run after every [`MARKS_PER_TURN`] calls.
+/// Yields to other tasks after every [`MARKS_PER_TURN`] calls.
 pub(super) async fn give_way(marked: &mut usize) {
     *marked += 1;
     if marked.is_multiple_of(MARKS_PER_TURN) {
@@ -484,7 +483,7 @@ mod tests {
         assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
     }
 
-    /// A few connections that listen to as much as possible must not use up the memory for all others.
+    /// A few connections that listen to as much as possible must not exhaust the memory for all others.
     #[test]
     fn a_few_that_want_everything_leave_room_for_others() {
         let push = ConfigPush::new(Arc::default());
@@ -508,7 +507,7 @@ mod tests {
         );
         let mut other = push.open("", "2", None, None);
         assert!((0..80).all(|number| add(&mut other, number)), "10 MiB");
-        // A client may use again what it has released.
+        // A client may reuse the budget that it has released.
         greedy[0].remove(Slot(0));
         drop((greedy.split_off(1), other));
         assert!(add(&mut greedy[0], 0));

@@ -11,10 +11,10 @@ use domain::config::{Client, ClientLabels, HeldVersion};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};
 
-/// A waiting client, with marks for those of its watches that have changed since it last looked.
+/// A waiting client, with marks for the watches that have changed since it last checked.
 #[derive(Debug, Default)]
 pub struct ConfigWatcher {
-    /// Id of the gRPC connection; empty for a long poll.
+    /// ID of the gRPC connection; empty for a long poll.
     id: Box<str>,
     /// Address of the client.
     ip: Box<str>,
@@ -28,7 +28,7 @@ pub struct ConfigWatcher {
 }
 
 impl ConfigWatcher {
-    /// Starts without marks, for a client with this address and, if it has one, this tag.
+    /// Creates a watcher without marks, for a client with this address and optional tag.
     pub(super) fn new(
         id: &str,
         ip: &str,
@@ -45,7 +45,7 @@ impl ConfigWatcher {
         }
     }
 
-    /// Id of the gRPC connection; empty for a long poll.
+    /// ID of the gRPC connection; empty for a long poll.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -63,7 +63,7 @@ impl ConfigWatcher {
         }
     }
 
-    /// Calls `look` with the properties of the client that decide which version of a config it sees. `look` must not
+    /// Calls `read` with the properties of the client that decide which version of a config it sees. `read` must not
     /// block.
     pub fn as_client<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
         let tag = self.tag();
@@ -74,7 +74,7 @@ impl ConfigWatcher {
         })
     }
 
-    /// Stores that the client has received a version that it will report late; `None` when it has reported.
+    /// Records that the client has received a version that it will report later; `None` once it has reported it.
     pub fn set_received(&self, slot: Slot, md5: Option<Md5>) {
         let mut received = self.received();
         match md5 {
@@ -102,10 +102,10 @@ impl ConfigWatcher {
         self.marks.mark_all(since);
     }
 
-    /// As [`Marks::due`].
+    /// Same as [`Marks::due`].
     ///
     /// # Cancel safety
-    /// As for [`Marks::due`].
+    /// Same as [`Marks::due`].
     pub async fn due(&self) -> Due<Slot> {
         self.marks.due().await
     }

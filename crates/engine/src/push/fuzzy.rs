@@ -10,7 +10,7 @@ use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
 use domain::model::Named;
 use domain::seeded::{self, Bug};
 
-/// Maximum number of created or deleted names that wait to be processed. Beyond it every client compares all names.
+/// Maximum number of created or deleted names waiting to be processed. Above it, every client compares all names.
 const DUE_MAX: usize = 100_000;
 
 /// The patterns that clients of this node watch.
@@ -29,14 +29,14 @@ struct Due<K> {
     everything: bool,
 }
 
-/// What a client has to compare.
+/// Pending work for a client with fuzzy watches.
 #[derive(Debug)]
 pub struct FuzzyWatcher<K> {
     marks: Mutex<FuzzyMarks<K>>,
     woken: Notify,
 }
 
-/// Reasons why a client has to compare; see [`FuzzyWatcher`].
+/// The changes that a client has to process; see [`FuzzyWatcher`].
 #[derive(Debug, PartialEq, Eq)]
 pub struct FuzzyMarks<K> {
     /// Names that were created or deleted.
@@ -92,7 +92,7 @@ impl<K: Named> FuzzyWatcher<K> {
         self.mark(|marks| marks.nudged = true);
     }
 
-    /// Waits until there is something to compare, and takes it. Only one task may call this at a time.
+    /// Waits for pending marks and takes them. Only one task may call this at a time.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -129,7 +129,7 @@ impl<K: Named> FuzzyPush<K> {
         self.changed.notify_one();
     }
 
-    /// Records that the whole state was replaced.
+    /// Records that the entire state was replaced.
     pub(super) fn on_reload(&self) {
         lock(&self.due).everything = true;
         self.changed.notify_one();
@@ -162,7 +162,7 @@ impl<K: Named> FuzzyPush<K> {
         }
     }
 
-    /// An id for a new client.
+    /// Allocates an ID for a new client.
     pub fn open(&self) -> u64 {
         self.watchers.fetch_add(1, Relaxed) + 1
     }
@@ -186,7 +186,7 @@ impl<K: Named> FuzzyPush<K> {
         self.index().unwatch(text, id);
     }
 
-    /// To be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
+    /// Must be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
     pub fn begin_search(&self, text: &str) -> Option<SearchId> {
         self.index().begin_search(text)
     }

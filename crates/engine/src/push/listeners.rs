@@ -1,7 +1,7 @@
 //! Index of watched names. It finds the watchers of a name, and the watches of a watcher, without a search.
 //!
-//! A watcher is a long poll or a gRPC connection. A watch is its interest in one name, that of a config or a service.
-//! `keys` has one element for each watched name; `owner` is what the caller stores about a watcher.
+//! A watcher is a long poll or a gRPC connection. A watch is its interest in one config or service name. `keys` has one
+//! element for each watched name; `owner` is the caller's data for a watcher.
 //!
 //! ```text
 //!  by_name ──▶ keys[k]     { name,  watches[position] = (w, slot) }
@@ -14,7 +14,7 @@
 //! would remove another. When a watch is removed, the last watch of the same name moves to its position. The moved
 //! watch's entry in `watchers` must then get the new position.
 //!
-//! All functions work in memory, without a clock and without waiting, because callers hold a lock around them. This
+//! All functions work in memory, without a clock and without blocking, because callers hold a lock around them. This
 //! module does not know what has changed or how watchers are notified.
 
 use std::collections::HashMap;
@@ -25,15 +25,15 @@ use slab::Slab;
 use crate::capacity::{Capacity, Watched};
 use domain::model::{ConfigKey, Named, ServiceKey};
 
-/// Memory that a watch is charged with if its name has another watch, in bytes: both sides of the index, and what the
-/// connection stores. Tables that have just doubled take nearly this much (`loadtest capacity`).
+/// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and the
+/// connection's own data. Tables that have just doubled take nearly this much (`loadtest capacity`).
 pub const WATCH_BYTES: usize = 200;
 
 /// A name that can be watched.
 pub trait Name: Named {
-    /// The share that its watches are charged to.
+    /// The budget that watches of this kind of name are charged to.
     const WATCHED: Watched;
-    /// Memory that the first watch of a name is charged with, in addition to twice its text, in bytes.
+    /// Memory charged for the first watch of a name, in addition to twice the name's length, in bytes.
     const FIRST_WATCH_BYTES: usize;
 }
 
@@ -47,20 +47,21 @@ impl Name for ServiceKey {
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
-/// A watcher may use the memory that is left, divided by this.
+/// A watcher may use at most the remaining budget divided by this number.
 const SHARE_OF_ROOM: usize = 4;
 
-/// Identifies a registered watcher. The id may be used again after the watcher was removed.
+/// Identifies a registered watcher. The ID may be reused after the watcher was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WatcherId(usize);
 
-/// Identifies a watch of a watcher. The first ones are numbered 0, 1, 2, … in the order in which they were made.
-/// Numbers of removed watches are used again.
+/// Identifies a watch of a watcher. The first ones are numbered 0, 1, 2, … in creation order. Numbers of removed
+/// watches are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub usize);
 
-/// Index of who watches what. `K` is the watched name, `S` the data of a watch (such as the version that the client
-/// has, or the clusters that it wants), and `T` the data of a watcher (such as its address and the means to wake it).
+/// Bidirectional index of watchers and watched names. `K` is the watched name, `S` the data of a watch (such as the
+/// version that the client has, or the clusters that it wants), and `T` the data of a watcher (such as its address and
+/// its wake-up handle).
 #[derive(Debug)]
 pub struct Listeners<K, S, T> {
     keys: Slab<WatchedKey<K>>,
@@ -96,7 +97,7 @@ impl Back {
     }
 }
 
-/// An index in half the memory. Four billion names or watchers would need terabytes.
+/// Narrows an index to halve its memory usage. Four billion names or watchers would need terabytes.
 fn narrow(index: usize) -> u32 {
     u32::try_from(index).expect("the index fits in a u32")
 }
@@ -125,7 +126,7 @@ impl<K, S, T> Default for Listeners<K, S, T> {
 }
 
 impl<K, S, T> Listeners<K, S, T> {
-    /// Starts without watchers.
+    /// Creates an empty index.
     pub fn new(capacity: Arc<Capacity>) -> Listeners<K, S, T> {
         Listeners {
             keys: Slab::new(),
@@ -306,13 +307,13 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         self.watches
     }
 
-    /// Memory that all watches are charged with, in bytes.
+    /// Memory charged to all watches, in bytes.
     pub fn cost_bytes(&self) -> usize {
         self.capacity.watch_bytes(K::WATCHED)
     }
 
-    /// True if a watcher may add watches. It may as long as it uses less than a quarter of what is left. A few watchers
-    /// can therefore never use up everything, and a single one gets a fifth of the total.
+    /// True if a watcher may add watches, which is the case while it uses less than a quarter of the remaining budget.
+    /// A few watchers can therefore never exhaust the budget, and a single one gets a fifth of the total.
     ///
     /// (A fixed limit for each watcher would stop a few greedy ones, but not a larger number.)
     pub fn has_room(&self, watcher: WatcherId) -> bool {
@@ -323,12 +324,12 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         own < self.capacity.watch_bytes_left(K::WATCHED) / SHARE_OF_ROOM
     }
 
-    /// Memory of the only watch of a name, in bytes.
+    /// Memory charged for the only watch of a name, in bytes.
     pub fn cost_of(name: &K) -> usize {
         K::FIRST_WATCH_BYTES + 2 * name.text_bytes()
     }
 
-    /// Memory that a watch is charged with if its name has this number of other watches, in bytes.
+    /// Memory charged for a watch whose name has this many other watches, in bytes.
     fn charge_for(name: &K, others: usize) -> usize {
         match others {
             0 => Self::cost_of(name),
@@ -380,7 +381,7 @@ mod tests {
         );
     }
 
-    /// A simple model to compare with: watches as a flat list.
+    /// A simple reference model: watches as a flat list.
     #[derive(Default)]
     struct Model(BTreeMap<(u64, usize), (ConfigKey, HeldVersion)>);
 

@@ -1,4 +1,4 @@
-//! Marks that tell a waiting task what it has to look at again.
+//! Dirty marks that show a waiting task which items to check again.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,15 +6,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// Marks of one waiting client. The pusher sets them, and the client's task takes them. Marking the same item twice
-/// gives one mark, so the number is limited by what the client watches, even if the client is slow.
+/// Dirty marks of one waiting client. The pusher sets them, and the client's task takes them. Marking the same item
+/// twice results in one mark, so their number is bounded by the client's watches, even if the client is slow.
 #[derive(Debug)]
 pub struct Marks<K> {
     due: Mutex<Option<Due<K>>>,
     woken: Notify,
 }
 
-/// Items that have to be looked at again.
+/// Items that have to be checked again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Due<K> {
     /// The items.
@@ -23,10 +23,10 @@ pub struct Due<K> {
     pub since: Instant,
 }
 
-/// A selection of what a client watches.
+/// A selection of the items that a client watches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Which<K> {
-    /// All of it.
+    /// All items.
     All,
     /// These items.
     Some(BTreeSet<K>),
@@ -78,7 +78,7 @@ impl<K: Ord> Marks<K> {
             if let Some(due) = self.take() {
                 return due;
             }
-            // If a mark was set since `take`, its notification is stored and this returns at once.
+            // If a mark was set since `take`, its notification is stored and this returns immediately.
             self.woken.notified().await;
         }
     }

@@ -6,24 +6,24 @@
 //!    (O(1) per change)        (once per watcher)      (coalesced per config)
 //! ```
 //!
-//! **Writers never wait for readers.** The applier only records *which* config has changed. Further changes of it add
-//! nothing until the pusher task has taken the record. The pusher sets a mark in each watcher (a waiting poll or a
-//! connection) that watches the config, and wakes it. A watcher has a set of marks, not a queue: however slow it is, it
-//! reads the current state when it runs. So nothing overflows or is dropped, and no client delays another.
+//! **Writers never wait for readers.** The applier only records *which* config has changed. Later changes of that
+//! config are coalesced until the pusher task has taken the record. The pusher sets a mark in each watcher (a waiting
+//! poll or a connection) that watches the config, and wakes it. A watcher has a set of marks, not a queue: however slow
+//! it is, it reads the current state when it runs. Nothing overflows or is dropped, and no client delays another.
 //!
-//! **A client never receives an old state after a newer one.** A mark means "look again" and has no content. Events are
-//! sent only after readers can see the change. So the woken watcher reads that change or a later one.
+//! **A client never receives an old state after a newer one.** A mark means "check again" and has no content. Events
+//! are sent only after readers can see the change, so the woken watcher reads that change or a later one.
 //!
 //! **No change is lost** if a client first registers and then compares. The comparison sees every earlier change, and
 //! every later change finds the client registered.
 //!
-//! Clients with a permanent connection acknowledge each push. [`Outbox`] stores what has to be sent or was not
-//! acknowledged, [`RunningPushes`] the pushes in progress, and [`Reminders`] what was acknowledged but not read since.
-//! [`FuzzyPush`] does for patterns of names what [`ConfigPush`] does for single configs. A [`Newcomer`] is a client
-//! that has not said yet what it listens to.
+//! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
+//! unacknowledged, [`RunningPushes`] those in progress, and [`Reminders`] those that were acknowledged but whose config
+//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`Newcomer`]
+//! is a client that has not registered its listeners yet.
 //!
-//! This module does not know which answer a change requires for which client (`service::config::listen`), wire formats,
-//! or sockets.
+//! This module does not know which response a change requires for which client (`service::config::listen`), wire
+//! formats, or sockets.
 
 mod config;
 mod config_watcher;

@@ -24,24 +24,24 @@ use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
 use domain::seeded::{self, Bug};
 
-/// Error: there is no room for another subscription.
+/// Error: the memory budget for subscriptions is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the subscription limit of this node or connection has been reached")]
 pub struct TooManySubscriptions;
 
-/// Something that a client's task has to do.
+/// A unit of work for a client's task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum WatcherTask {
-    /// Send a service that has changed.
+    /// Push a service that has changed.
     Service(ServiceKey),
-    /// Ask the client whether it is alive, because another node reports the deregistration of one of its instances.
+    /// Check whether the client is alive, because another node reports the deregistration of one of its instances.
     Proof,
 }
 
 /// A connected client, as shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Who {
-    /// Id of the connection.
+    /// ID of the connection.
     pub id: Arc<str>,
     /// The address that the client reports.
     pub ip: Box<str>,
@@ -53,16 +53,16 @@ pub struct Who {
     pub app: Box<str>,
 }
 
-/// A connected client and the work that is due for it.
+/// A connected client and its pending work.
 #[derive(Debug)]
 pub struct NamingWatcher {
     /// Identity of the client.
     pub who: Who,
-    /// Work that is due.
+    /// Pending work.
     pub marks: Marks<WatcherTask>,
 }
 
-/// The services that clients of this node subscribe to, and the means to wake these clients.
+/// Tracks the services that this node's clients subscribe to, and wakes these clients on changes.
 #[derive(Debug, Default)]
 pub struct NamingPush {
     shared: Mutex<ServiceSubscriptions>,
@@ -70,21 +70,22 @@ pub struct NamingPush {
     changed: Notify,
     /// Counters.
     pub metrics: Counters,
-    /// Watches of patterns.
+    /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ServiceKey>>,
 }
 
 #[derive(Debug, Default)]
 struct ServiceSubscriptions {
     listeners: Listeners<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
-    /// Clients by the id of their connection.
+    /// Clients by connection ID.
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
-    /// Services with subscribers that have changed.
+    /// Changed services that have subscribers.
     pacing: Pacing<ServiceKey>,
 }
 
 impl NamingPush {
-    /// Starts without subscriptions. Those that exceed the capacity are refused ([`Listeners::has_room`]).
+    /// Creates an instance without subscriptions. Subscriptions that exceed the capacity are rejected
+    /// ([`Listeners::has_room`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<NamingPush> {
         let push = NamingPush::default();
         push.lock().listeners = Listeners::new(capacity);
@@ -119,8 +120,8 @@ impl NamingPush {
         }
     }
 
-    /// The registry was restarted: clients that watch patterns compare all names. Subscribers need nothing here,
-    /// because their connections are closed.
+    /// Called when the registry was restarted: clients with fuzzy watches compare all names. Subscribers need no
+    /// action, because their connections are closed.
     pub fn on_reload(&self) {
         self.fuzzy.on_reload();
     }
@@ -129,7 +130,7 @@ impl NamingPush {
     /// its size.
     ///
     /// # Cancel safety
-    /// Changes that were taken but not passed on are lost. Drop the future only when no client is waiting any more.
+    /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
     pub async fn run(self: Arc<Self>, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
         tokio::join!(self.run_services(bytes_of), self.fuzzy.run());
     }
@@ -200,7 +201,7 @@ impl NamingPush {
         watchers.map(|(_, watcher)| Arc::clone(watcher)).collect()
     }
 
-    /// Subscribers of a service, and the clusters that each asks for.
+    /// Subscribers of a service, and the clusters that each has requested.
     pub fn subscribers_of(&self, service: &ServiceKey) -> Vec<(Arc<NamingWatcher>, Arc<Filter>)> {
         let shared = self.lock();
         let found = shared.listeners.of_key(service);
@@ -248,12 +249,12 @@ pub struct NamingWatch {
 }
 
 impl NamingWatch {
-    /// The client and the work that is due for it.
+    /// The client and its pending work.
     pub fn watcher(&self) -> &Arc<NamingWatcher> {
         &self.watcher
     }
 
-    /// The pusher that this belongs to.
+    /// The pusher that owns these subscriptions.
     pub fn push(&self) -> &Arc<NamingPush> {
         &self.push
     }
@@ -275,12 +276,12 @@ impl NamingWatch {
         Ok(shared.listeners.watch(self.id, service, filter))
     }
 
-    /// Changes the clusters that the client asks for.
+    /// Changes the cluster filter of a subscription.
     pub fn set_filter(&self, slot: Slot, filter: Arc<Filter>) {
         self.push.lock().listeners.set_seen(self.id, slot, filter);
     }
 
-    /// Ends subscriptions, a few under each lock.
+    /// Removes subscriptions, a few per lock acquisition.
     pub fn remove(&self, slots: &[Slot]) {
         for some in slots.chunks(LOCKED_STEP) {
             let mut shared = self.push.lock();
@@ -292,7 +293,7 @@ impl NamingWatch {
 }
 
 impl Drop for NamingWatch {
-    /// Normally all subscriptions were ended before. Any that are left are removed here under a single lock.
+    /// Normally all subscriptions were removed earlier. Any that remain are removed here in a single lock acquisition.
     fn drop(&mut self) {
         let mut shared = self.push.lock();
         shared.listeners.remove(self.id);

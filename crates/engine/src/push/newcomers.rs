@@ -1,8 +1,8 @@
-//! Notifies clients that have connected but not said yet which configs they listen to. Until they do, they are told of
-//! every config of their namespace that changes or has changed shortly before.
+//! Notifies clients that have connected but not yet registered their listeners. Until they do, they are notified of
+//! every config in their namespace that changes or has changed shortly before.
 //!
 //! This is needed for the Rust SDK (0.8.3): after a lost connection it sends its list of configs only with its next
-//! comparison, a minute later. The node that knew the list may be dead. The SDK ignores notifications of configs that
+//! comparison, a minute later. The node that knew the list may be down. The SDK ignores notifications for configs that
 //! it does not listen to.
 
 use std::collections::VecDeque;
@@ -16,19 +16,19 @@ use super::config::ConfigPush;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{self, Bug};
 
-/// Maximum number of remembered changes. Beyond it the oldest are forgotten; clients then find them at their next
+/// Maximum number of remembered changes. Above it the oldest are dropped; clients then detect them at their next
 /// comparison.
 const CHANGES_MAX: usize = 1_024;
 
-/// Clients are told of changes up to this long before they connected. It is the longest time for which they are without
-/// a connection when their node fails.
+/// Clients are notified of changes up to this long before they connected. It is the longest time for which they are
+/// disconnected when their node fails.
 const LOOKS_BACK: Duration = Duration::from_secs(60);
 
-/// The configs that changed last, in order. Has no clock.
+/// The most recently changed configs, in order. Does not read the clock.
 #[derive(Debug, Default)]
 pub(super) struct Recent {
     changes: VecDeque<(Instant, ConfigKey)>,
-    /// Number of all changes recorded so far; it is also the number of the last one in `changes`.
+    /// Total number of changes recorded so far, which is also the sequence number of the last one in `changes`.
     noted: u64,
 }
 
@@ -42,13 +42,13 @@ impl Recent {
         self.noted += 1;
     }
 
-    /// Number of the last change.
+    /// Sequence number of the last change.
     pub(super) fn noted(&self) -> u64 {
         self.noted
     }
 
-    /// Configs changed after the change with this number, as far as they are remembered, and not before `since`. The
-    /// newest come first; a config may occur twice.
+    /// The remembered configs that changed after this sequence number and not before `since`. The newest come first; a
+    /// config may occur twice.
     fn after(&self, number: u64, since: Option<Instant>) -> impl Iterator<Item = &ConfigKey> {
         let count = usize::try_from(self.noted.saturating_sub(number)).unwrap_or(usize::MAX);
         let newest = self.changes.iter().rev().take(count);
@@ -58,16 +58,16 @@ impl Recent {
     }
 }
 
-/// A client that has not said yet which configs it listens to.
+/// A client that has not registered its listeners yet.
 #[derive(Debug)]
 pub struct Newcomer {
     push: Arc<ConfigPush>,
     namespace: NamespaceId,
-    /// Number of the last change that was considered.
+    /// Sequence number of the last change that was processed.
     looked_at: u64,
     /// The first call of [`Newcomer::changes`] ignores changes before this time.
     since: Option<Instant>,
-    /// Number of the last change of which these clients must be told.
+    /// Sequence number of the last change that new clients must be notified of.
     last_change: watch::Receiver<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! What has to be sent to a client, and what it has not acknowledged yet. Has no clock.
+//! The unsent and unacknowledged pushes of a client. Does not read the clock.
 //!
 //! ```text
 //!            mark                 take                  acked
@@ -9,11 +9,11 @@
 //!                                    failed         └ a mark while sent is remembered
 //! ```
 //!
-//! - For each subject there is at most one push without an acknowledgement. A change in the meantime is sent as soon as
-//!   that push is acknowledged. The last of a burst of changes therefore always arrives.
+//! - Each subject has at most one unacknowledged push. A change in the meantime is sent as soon as that push is
+//!   acknowledged. The last of a burst of changes therefore always arrives.
 //! - Subjects do not wait for each other, except for the limit on unacknowledged pushes.
-//! - A failed push is repeated after a pause, as often as [`Retries`] says; then the client is considered dead. A
-//!   repetition sends the present state, so it includes later changes.
+//! - A failed push is retried after a delay, as often as [`Retries`] allows; then the client is considered dead. A
+//!   retry sends the current state, so it includes later changes.
 
 use std::collections::hash_map::Entry as MapEntry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -22,55 +22,54 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum number of unacknowledged pushes of a client. Beyond it others wait until one is acknowledged or has timed
-/// out.
+/// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
 pub(super) const OUTSTANDING_MAX: usize = 256;
 
-/// An empty outbox keeps memory for this number of subjects.
+/// An empty outbox retains capacity for this many subjects.
 const KEPT_MAX: usize = 4;
 
-/// When a failed push is repeated (nacos-protocol.md, "Pushes").
+/// Retry policy for failed pushes (nacos-protocol.md, "Pushes").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retries {
-    /// Pause after the first failure.
+    /// Delay after the first failure.
     first: Duration,
-    /// Additional pause after each further failure.
+    /// Additional delay after each subsequent failure.
     step: Duration,
-    /// Number of repetitions before the client is considered dead.
+    /// Number of retries before the client is considered dead.
     max: u32,
 }
 
 impl Retries {
-    /// After 2, 4, 6, … seconds, 50 times (`nacos.config.push.maxRetryTime`).
+    /// Retries after 2, 4, 6, … seconds, 50 times (`nacos.config.push.maxRetryTime`).
     pub const GROWING: Retries = Retries {
         first: Duration::from_secs(2),
         step: Duration::from_secs(2),
         max: 50,
     };
-    /// Every second, as long as the client is connected.
+    /// Retries every second, as long as the client is connected.
     pub const STEADY: Retries = Retries {
         first: Duration::from_secs(1),
         step: Duration::ZERO,
         max: u32::MAX,
     };
 
-    /// The pause after this number of failures in a row.
+    /// The delay after this many consecutive failures.
     fn rest(self, failures: u32) -> Duration {
         self.first + self.step * failures.saturating_sub(1)
     }
 }
 
-/// What has to be sent to a client. `K` is the subject of a push, such as a config.
+/// The pending pushes of a client. `K` is the subject of a push, such as a config.
 #[derive(Debug)]
 pub struct Outbox<K> {
     subjects: HashMap<K, PendingPush>,
     /// Subjects in state `Ready`, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
-    /// Subjects in state `Resting`, by the end of their pause. Contains each exactly once.
+    /// Subjects in state `Resting`, ordered by retry time. Contains each exactly once.
     resting: BTreeSet<(Instant, K)>,
     /// Number of subjects in state `Sent`.
     outstanding: usize,
-    /// Number of repeated pushes since the last [`Outbox::take_retries`].
+    /// Number of retries since the last [`Outbox::take_retries`].
     retried: u64,
     retries: Retries,
 }
@@ -80,7 +79,7 @@ struct PendingPush {
     state: State,
     /// Number of failed pushes since the last acknowledged one.
     failures: u32,
-    /// Time of the oldest change that the client does not know.
+    /// Time of the oldest change that the client has not received.
     since: Instant,
 }
 
@@ -99,9 +98,9 @@ enum State {
 /// Consequence of a failed push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failed {
-    /// It is repeated later.
+    /// The push is retried later.
     Rests,
-    /// It has failed too often; the client is considered dead.
+    /// The push has failed too often; the client is considered dead.
     GiveUp,
 }
 
@@ -112,7 +111,7 @@ impl<K> Default for Outbox<K> {
 }
 
 impl<K> Outbox<K> {
-    /// Starts without subjects.
+    /// Creates an empty outbox.
     pub fn new(retries: Retries) -> Outbox<K> {
         Outbox {
             subjects: HashMap::new(),
@@ -126,7 +125,7 @@ impl<K> Outbox<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
-    /// Records that the client must be told of a subject.
+    /// Records that the client must be notified of a subject.
     pub fn mark(&mut self, subject: K, since: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -164,13 +163,13 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         None
     }
 
-    /// Number of repeated pushes since the last call, for metrics.
+    /// Number of retries since the last call, for metrics.
     pub fn take_retries(&mut self) -> u64 {
         std::mem::take(&mut self.retried)
     }
 
-    /// Records that the client must be told of a subject, but not before `until`. A subject that is already recorded
-    /// stays as it is.
+    /// Records that the client must be notified of a subject, but not before `until`. A subject that is already pending
+    /// is left unchanged.
     pub fn mark_later(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -188,7 +187,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// The client has acknowledged a push. False if the subject has changed in the meantime and must be sent again.
+    /// Records that the client has acknowledged a push. Returns false if the subject has changed in the meantime and
+    /// must be sent again.
     pub fn acked(&mut self, subject: &K) -> bool {
         let Some(found) = self.subjects.get_mut(subject) else {
             return true;
@@ -211,7 +211,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         marked.is_none()
     }
 
-    /// The push has failed, or its outcome is unknown.
+    /// Records that the push has failed, or that its outcome is unknown.
     pub fn failed(&mut self, subject: &K, now: Instant) -> Failed {
         let Some(found) = self.subjects.get_mut(subject) else {
             return Failed::Rests;
@@ -231,7 +231,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Removes a subject whose push is unacknowledged. The push no longer counts.
+    /// Removes a subject whose push is unacknowledged. The push no longer counts towards the limit.
     pub fn drop_sent(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
             && let State::Sent { .. } = found.state
@@ -241,8 +241,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// A client may be told of everything that it watches at once, and then of little for days. So the memory for many
-    /// subjects is released with the last one.
+    /// A client may be notified of everything that it watches in one burst, and then of little for days. The memory for
+    /// many subjects is therefore released when the last one is removed.
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
         if self.subjects.is_empty() && self.subjects.capacity() > KEPT_MAX {
@@ -251,7 +251,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Ends pauses that are over.
+    /// Makes the subjects whose retry delay has elapsed ready to send.
     pub fn wake(&mut self, now: Instant) {
         while let Some((until, _)) = self.resting.first()
             && *until <= now

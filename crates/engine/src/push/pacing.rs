@@ -1,5 +1,5 @@
-//! Decides when subscribers are told of a change: at once if there was none recently, and at longer intervals if
-//! telling them is expensive.
+//! Decides when subscribers are notified of a change: immediately if there was none recently, and at longer intervals
+//! if notifying them is expensive.
 //!
 //! ```text
 //!           mark            take                told                window over
@@ -8,7 +8,7 @@
 //!                    └───────────────────────────────────┘ (when the window is over)
 //! ```
 //!
-//! A single change therefore reaches subscribers at once, and a burst of changes causes only a few pushes. The last
+//! A single change therefore reaches subscribers immediately, and a burst of changes causes only a few pushes. The last
 //! change always arrives, because changes during a window are sent at its end.
 
 use std::collections::hash_map::Entry;
@@ -18,24 +18,23 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum length of a window for ordinary amounts of data. Nacos merges changes for the same time.
+/// Maximum length of a window for ordinary amounts of data. Nacos merges changes over the same interval.
 const WINDOW_MAX: Duration = Duration::from_millis(500);
 /// Maximum length of a window for large amounts of data. (A thousand subscribers of a thousand instances receive 340 MB
 /// each time.)
 const WINDOW_WIDE_MAX: Duration = Duration::from_secs(1);
 /// Above this number of bytes for all subscribers together, [`WINDOW_WIDE_MAX`] applies.
 const WIDE_BYTES: u64 = 64 << 20;
-/// Minimum length of a window. It spares SDKs work, which compare all instances after each push.
+/// Minimum length of a window. It reduces the load on SDKs, which compare all instances after each push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
-/// Cost of telling one subscriber, without the cost of the bytes (`docs/benchmarks.md`).
+/// Cost of notifying one subscriber, excluding the per-byte cost (`docs/benchmarks.md`).
 const NOTIFY_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const BYTE_NS: u64 = 2;
-/// Telling the subscribers of one service may use at most this fraction (1/10) of a processor.
+/// Notifying the subscribers of one service may use at most 1/10 of a CPU; this is the divisor.
 const SHARE: u64 = 10;
 
-/// How long further changes of a service must wait after it was sent to this number of subscribers, with this size
-/// each.
+/// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
 pub fn window(subscribers: usize, bytes: usize) -> Duration {
     let (subscribers, bytes) = (subscribers as u64, bytes as u64);
     let each_ns = bytes.saturating_mul(BYTE_NS).saturating_add(NOTIFY_NS);
@@ -47,11 +46,11 @@ pub fn window(subscribers: usize, bytes: usize) -> Duration {
     Duration::from_nanos(cost_ns).clamp(WINDOW_MIN, max)
 }
 
-/// Changed subjects and the times at which they are sent. Has no clock.
+/// Changed subjects and their scheduled send times. Does not read the clock.
 #[derive(Debug)]
 pub struct Pacing<K> {
     subjects: HashMap<K, PacingWindow>,
-    /// Next time of each subject. Contains each exactly once.
+    /// Next deadline of each subject. Contains each exactly once.
     timers: BTreeSet<(Instant, K)>,
 }
 
@@ -104,7 +103,7 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         due
     }
 
-    /// The subject was sent; further changes wait until the given time.
+    /// Records that the subject was sent; later changes wait until the given time.
     pub fn sent(&mut self, subject: K, until: Instant) {
         if self.subjects.contains_key(&subject) {
             self.timers.insert((until, subject));
@@ -116,12 +115,12 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// Number of subjects that are waiting or were sent a moment ago.
+    /// Number of subjects that are pending or whose window is still open.
     pub fn len(&self) -> usize {
         self.subjects.len()
     }
 
-    /// True if there are no such subjects.
+    /// True if no subject is pending or has an open window.
     pub fn is_empty(&self) -> bool {
         self.subjects.is_empty()
     }

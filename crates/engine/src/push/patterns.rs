@@ -1,31 +1,31 @@
-//! Index of watched patterns and of the names of configs or services that match them. It has no clock and never waits.
+//! Index of watched patterns and of the config or service names that match them. It does not read the clock and never
+//! blocks.
 //!
-//! When a pattern is first watched, its matches are searched for once among all names of its namespace. After that,
-//! each created or deleted name is compared with the patterns of its namespace and group. Changes of contents cost
-//! nothing here.
+//! When a pattern is first watched, all names in its namespace are searched once for matches. After that, each created
+//! or deleted name is compared with the patterns of its namespace and group. Content changes cost nothing here.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 
 use domain::model::{Named, NamespaceId};
 
-/// Maximum number of matches of a pattern (nacos-protocol.md, "Limits"). Clients are not told of further ones.
+/// Maximum number of matches per pattern (nacos-protocol.md, "Limits"). Clients are not notified of additional ones.
 pub const MATCHES_MAX: usize = 500;
 
-/// Maximum number of different patterns on a node. Further ones are refused.
+/// Maximum number of distinct patterns on a node. Additional ones are rejected.
 const PATTERNS_MAX: usize = 10_000;
 
-/// Maximum length of a pattern in bytes. It is more than the longest names need; a longer text is invalid.
+/// Maximum length of a pattern in bytes. It is more than the longest names need; a longer pattern is invalid.
 const PATTERN_BYTES_MAX: usize = 1_024;
 
-/// Maximum number of names created or deleted during a search. Beyond it the search has to be repeated. Far fewer are
+/// Maximum number of names created or deleted during a search. Above it the search has to be repeated. Far fewer are
 /// expected in the milliseconds that a search takes.
 const TOUCHED_MAX: usize = 10_000;
 
 /// Separates the parts of a pattern.
 const SEPARATOR: &str = ">>";
 
-/// A pattern `namespace>>group>>item`. Group and item may begin or end with a star.
+/// A pattern `namespace>>group>>item`. Group and item may begin or end with a `*` wildcard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FuzzyPattern {
     namespace: NamespaceId,
@@ -40,7 +40,7 @@ enum Item {
     Prefix(Box<str>),
     Suffix(Box<str>),
     Contains(Box<str>),
-    /// Stars only in the middle. Such a pattern matches nothing, as in the Java server.
+    /// Wildcards only in the middle. Such a pattern matches nothing, as in the Java server.
     Nothing,
 }
 
@@ -112,11 +112,11 @@ impl FuzzyPattern {
 /// Namespace, and the group if the pattern names exactly one.
 type PatternScope = (NamespaceId, Option<Box<str>>);
 
-/// Index of watched patterns. `K` is a name, `T` the means to reach a watcher.
+/// Index of watched patterns. `K` is a name, `T` the handle of a watcher.
 #[derive(Debug)]
 pub struct FuzzyIndex<K, T> {
     patterns: HashMap<Box<str>, WatchedPattern<K, T>>,
-    /// Texts of the patterns by namespace and group. No list is empty.
+    /// Pattern strings by namespace and group. No list is empty.
     by_place: HashMap<PatternScope, Vec<Box<str>>>,
     /// Number of searches so far.
     searches: u64,
@@ -125,20 +125,20 @@ pub struct FuzzyIndex<K, T> {
 #[derive(Debug)]
 struct WatchedPattern<K, T> {
     pattern: FuzzyPattern,
-    /// Watchers by id.
+    /// Watchers by ID.
     watchers: HashMap<u64, T>,
     matched: BTreeSet<K>,
     knowledge: Knowledge<K>,
-    /// True if there are more matches than `matched` holds.
+    /// True if there are more matches than `matched` contains.
     is_over: bool,
 }
 
 /// Whether the matches of a pattern are known.
 #[derive(Debug)]
 enum Knowledge<K> {
-    /// They are unknown, and no search is in progress.
+    /// The matches are unknown, and no search is in progress.
     None,
-    /// One or more searches are in progress. Results of a search with another number are outdated.
+    /// One or more searches are in progress. Results of a search with a different number are stale.
     Sought {
         search: SearchId,
         /// Names created or deleted since the search began. They override its result.
@@ -219,7 +219,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
         }
     }
 
-    /// To be called before a search for matches. `None` if no search is needed or the pattern is not watched.
+    /// Must be called before a search for matches. `None` if no search is needed or the pattern is not watched.
     pub fn begin_search(&mut self, text: &str) -> Option<SearchId> {
         let watched = self.patterns.get_mut(text)?;
         match &watched.knowledge {
@@ -235,8 +235,8 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
         }
     }
 
-    /// Stores the result of a search that began after [`FuzzyIndex::begin_search`]. An outdated result is ignored;
-    /// whoever needs the matches must search again.
+    /// Stores the result of a search that began after [`FuzzyIndex::begin_search`]. A stale result is ignored; a caller
+    /// that needs the matches must search again.
     pub fn found(&mut self, text: &str, began: SearchId, keys: Vec<K>) {
         let Some(watched) = self.patterns.get_mut(text) else {
             return;
@@ -271,7 +271,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
         }
     }
 
-    /// Records that a name was created or deleted. Returns the watchers that must look at it.
+    /// Records that a name was created or deleted. Returns the watchers that must be notified.
     pub fn touched(&mut self, key: &K, exists: bool) -> Vec<T> {
         let mut watchers = Vec::new();
         for group in [Some(key.group().into()), None] {
@@ -313,7 +313,8 @@ impl<K: Named, T: Clone> WatchedPattern<K, T> {
             return;
         }
         match &mut self.knowledge {
-            // NOTE: changes are not recorded without a search in progress, because it may be long until the next one.
+            // NOTE: changes are not recorded without a search in progress, because the next search may not happen for a
+            // long time.
             Knowledge::None => {}
             Knowledge::Sought { touched, .. } => {
                 touched.insert(key.clone(), exists);
@@ -323,7 +324,7 @@ impl<K: Named, T: Clone> WatchedPattern<K, T> {
             }
             Knowledge::Found if !exists => {
                 self.matched.remove(key);
-                // A match beyond the limit may take the free place. The next watcher of this pattern must search again.
+                // A match above the limit may now fit. The next watcher of this pattern must search again.
                 if self.is_over {
                     self.knowledge = Knowledge::None;
                 }

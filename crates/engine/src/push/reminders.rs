@@ -1,7 +1,7 @@
-//! Repeats notifications that a client has acknowledged without reading the config afterwards. Has no clock.
+//! Repeats notifications that a client has acknowledged without reading the config afterwards. Does not read the clock.
 //!
-//! This is needed because an SDK may forget a notification after acknowledging it. While the Go SDK (2.3.5) handles the
-//! answer to a listen request, it marks all its configs as up to date, including those of which it was notified in the
+//! This is needed because an SDK may lose a notification after acknowledging it. While the Go SDK (2.3.5) handles the
+//! response to a listen request, it marks all its configs as up to date, including those that it was notified of in the
 //! meantime. It would then not compare them for five minutes. The number of reminders is limited.
 
 use std::collections::{BTreeSet, HashMap};
@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Pause before the first reminder; it doubles each time. The Python and Go SDKs read a config within 5 s after a
+/// Delay before the first reminder; it doubles each time. The Python and Go SDKs read a config within 5 s after a
 /// notification.
 const FIRST: Duration = Duration::from_secs(6);
-/// Maximum number of reminders for one change. A client that has not read the config by then does not want to, or finds
-/// the change at its next comparison.
+/// Maximum number of reminders for one change. A client that has not read the config by then either does not need it,
+/// or detects the change at its next comparison.
 const TIMES_MAX: u32 = 3;
-/// Minimum interval between two reminders of a client, because SDKs lose notifications that arrive together.
+/// Minimum interval between two reminders to a client, because SDKs lose notifications that arrive together.
 const APART: Duration = Duration::from_millis(100);
-/// Maximum number of subjects with reminders for a client. Further ones get none.
+/// Maximum number of subjects with reminders per client. Additional ones get none.
 const SUBJECTS_MAX: usize = 10_000;
 
 /// Subjects of which a client was notified and may have to be reminded.
@@ -50,7 +50,7 @@ impl<K> Default for Reminders<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
-    /// The client has acknowledged a notification or reminder.
+    /// Records that the client has acknowledged a notification or reminder.
     pub fn acknowledged(&mut self, subject: &K, now: Instant) {
         if self.subjects.len() >= SUBJECTS_MAX && !self.subjects.contains_key(subject) {
             return;
@@ -69,7 +69,7 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
         }
     }
 
-    /// Ends the reminders of a subject, because it has changed again or the client has read it.
+    /// Cancels the reminders for a subject, because it has changed again or the client has read it.
     pub fn forget(&mut self, subject: &K) {
         if let Some(reminder) = self.subjects.remove(subject)
             && let Some(due) = reminder.due
@@ -99,7 +99,7 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
         Some(subject)
     }
 
-    /// A reminder was sent; the next one must wait for a moment.
+    /// Records that a reminder was sent, which delays the next one.
     pub fn rest(&mut self, now: Instant) {
         self.rests_until = Some(now + APART);
     }

@@ -1,4 +1,4 @@
-//! Pushes of a client that have not ended yet.
+//! The in-flight pushes of a client.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -25,8 +25,8 @@ impl<K: Unpin> RunningPushes<K> {
         self.0.push((subject, Box::pin(push)));
     }
 
-    /// Runs all pushes until some have ended. Returns the subject of each, and whether the client has acknowledged it.
-    /// Never completes if there are no pushes.
+    /// Polls all pushes until at least one completes. Returns the subject of each completed push, and whether the
+    /// client has acknowledged it. Never completes if there are no pushes.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.

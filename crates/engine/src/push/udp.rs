@@ -1,8 +1,8 @@
-//! Subscribers of Nacos 1.x, which are notified over UDP.
+//! Nacos 1.x subscribers, which are notified over UDP.
 //!
-//! Delivery is not guaranteed: a client that misses a datagram asks again within ten seconds anyway. Each list that a
-//! client asks for renews its subscription; it expires when the client stops asking. A client gets at most one datagram
-//! per service every half second, and one repetition if it does not acknowledge.
+//! Delivery is not guaranteed: a client that misses a datagram polls again within ten seconds anyway. Each instance
+//! list query renews the client's subscription, which expires when the client stops polling. A client gets at most one
+//! datagram per service every half second, and one retransmission if it does not acknowledge.
 //!
 //! This module decides who is notified and when. The socket and the content of datagrams belong to
 //! `service::naming::udp`.
@@ -20,21 +20,21 @@ use domain::model::ServiceKey;
 use domain::naming::RegistryEvent;
 use domain::seeded::{self, Bug};
 
-/// Maximum number of subscriptions on this node; they take about 20 MiB. Further clients are not notified and rely on
-/// asking.
+/// Maximum number of subscriptions on this node; they take about 20 MiB. Additional clients are not notified and rely
+/// on polling.
 const SUBSCRIBERS_MAX: usize = 50_000;
-/// Maximum number of subscriptions of an address. A client has one for each service that it uses.
+/// Maximum number of subscriptions per address. A client has one for each service that it uses.
 const PER_ADDRESS_MAX: usize = 2_000;
-/// A list renews the subscription for this time. Clients ask every ten seconds, some a little later.
+/// Each list query renews the subscription for this long. Clients poll every ten seconds, some slightly later.
 const RENEWED_FOR: Duration = Duration::from_secs(15);
-/// Minimum interval between two datagrams of a service to a client; changes in between are combined.
+/// Minimum interval between two datagrams for a service to a client; changes in between are coalesced.
 const REST: Duration = Duration::from_millis(500);
-/// Time limit for an acknowledgement.
+/// Acknowledgement timeout.
 const ACK_WITHIN: Duration = Duration::from_secs(10);
 /// Maximum number of times a datagram is sent, including the first.
 const TRIES: u8 = 2;
 
-/// Address of a subscriber and the clusters that it asks for (separated by commas; empty: all).
+/// Address of a subscriber and the clusters that it requests (comma-separated; empty for all).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UdpTarget {
     /// Destination of datagrams.
@@ -59,8 +59,8 @@ pub type UdpDue = (ServiceKey, UdpTarget);
 #[derive(Debug, Default)]
 pub struct UdpPush {
     subscribers: Mutex<Subscribers>,
-    /// Services that have changed since the last [`UdpPush::take`]. They have a separate lock, because it is taken
-    /// under that of the registry.
+    /// Services that have changed since the last [`UdpPush::take`]. They have a separate lock, because it is acquired
+    /// under the registry lock.
     noted: Mutex<HashSet<ServiceKey>>,
     /// Number of subscriptions. If it is 0, the usual case, changes are not recorded.
     count: AtomicUsize,
@@ -86,8 +86,8 @@ impl UdpPush {
         }
     }
 
-    /// Subscribes a client that has asked for a list. False if there are too many subscriptions. After this returns, no
-    /// change is missed.
+    /// Subscribes a client that has queried an instance list. Returns false if there are too many subscriptions. After
+    /// this returns, no change is missed.
     pub fn subscribe(&self, now: Instant, service: &ServiceKey, target: UdpTarget, who: UdpWho) -> bool {
         let mut subscribers = self.lock();
         let taken = subscribers.subscribe(now, service, target, who);
@@ -142,17 +142,17 @@ impl UdpPush {
         subscribers.take(now, limit)
     }
 
-    /// A datagram with this reference was sent.
+    /// Records that a datagram with this reference was sent.
     pub fn sent(&self, now: Instant, (service, target): &UdpDue, reference: u64) {
         self.lock().sent(now, service, target, reference);
     }
 
-    /// A datagram was acknowledged. Returns the time that it took, or `None` if no acknowledgement was expected.
+    /// Records an acknowledgement. Returns the round-trip time, or `None` if no acknowledgement was expected.
     pub fn acknowledged(&self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
         self.lock().acknowledged(now, from, reference)
     }
 
-    /// Removes expired subscriptions. Visits all.
+    /// Removes expired subscriptions. Scans all of them.
     pub fn sweep(&self, now: Instant) {
         let mut subscribers = self.lock();
         subscribers.sweep(now);
@@ -170,7 +170,7 @@ struct Subscribers {
     services: HashMap<ServiceKey, BTreeMap<UdpTarget, Subscriber>>,
     count: usize,
     by_address: HashMap<IpAddr, usize>,
-    /// Subscribers by the time at which they must be looked at ([`Subscriber::due`]).
+    /// Subscribers ordered by their next deadline ([`Subscriber::due`]).
     due: BTreeSet<(Instant, UdpDue)>,
     /// Datagrams that were not acknowledged yet.
     under_way: HashMap<(SocketAddr, u64), UdpDue>,
@@ -184,7 +184,7 @@ struct Subscriber {
     /// True if a change was not sent yet.
     is_behind: bool,
     under_way: Option<SentDatagram>,
-    /// When to look at the subscriber; must equal its entry in [`Subscribers::due`].
+    /// The subscriber's next deadline; must equal its entry in [`Subscribers::due`].
     due: Option<Instant>,
 }
 
@@ -277,7 +277,7 @@ impl Subscribers {
         if let Some(before) = before {
             self.under_way.remove(&(target.address, before.reference));
         }
-        // A new change starts counting again; otherwise this is a repetition.
+        // A new change resets the attempt count; otherwise this is a retransmission.
         let tries = before.map_or(0, |before| if one.is_behind { 0 } else { before.tries }) + 1;
         one.is_behind = false;
         one.sent = Some(now);
@@ -340,7 +340,7 @@ impl Subscribers {
     }
 }
 
-/// Changes the time at which a subscriber is looked at.
+/// Changes the next deadline of a subscriber.
 fn schedule(
     due: &mut BTreeSet<(Instant, UdpDue)>,
     service: &ServiceKey,

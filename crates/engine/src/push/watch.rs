@@ -50,7 +50,7 @@ impl Watch {
         Ok(slot)
     }
 
-    /// Adds several watches under one lock, so there must be few. Their slots follow the existing ones.
+    /// Adds several watches in one lock acquisition, so the batch must be small. Their slots follow the existing ones.
     pub(super) fn add_some<'a>(
         &mut self,
         keys: impl Iterator<Item = (&'a mut ConfigKey, HeldVersion)>,
@@ -76,7 +76,7 @@ impl Watch {
         self.push.lock().listeners.set_seen(self.id, slot, seen);
     }
 
-    /// The version that the client last said it has; `None` if there is no such watch.
+    /// The version that the client last reported; `None` if there is no such watch.
     pub fn seen(&self, slot: Slot) -> Option<HeldVersion> {
         self.push.lock().listeners.seen(self.id, slot).copied()
     }

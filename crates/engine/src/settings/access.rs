@@ -1,4 +1,4 @@
-//! Settings of logins and permissions.
+//! Authentication and authorization settings.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,58 +7,59 @@ use super::company::{self, Company};
 use super::{Secret, Sources, value};
 use domain::access::{PasswordHash, TokenKeys};
 
-/// Validity of a token in seconds, as in Nacos.
+/// Token lifetime in seconds, as in Nacos.
 const TOKEN_TTL_S: u64 = 18_000;
 
-/// A pair that stands in every tutorial of Nacos and opens everything to whoever has read one.
+/// The server identity used in every Nacos tutorial. It would grant full access to any reader of one.
 const WELL_KNOWN_IDENTITY: (&str, &str) = ("serverIdentity", "security");
 
-/// Setting with the password of the first administrator.
+/// Name of the setting with the first administrator's password.
 const PASSWORD: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 
-/// Who has to log in, and how.
+/// Authentication and authorization settings.
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// Applications: configs, services, locks. They are served without a login until it is [`Guarded::Always`]; with
-    /// [`Guarded::FromFirstAdministrator`] it is noted then whom a login would refuse. `None`: as the switch of the
-    /// cluster says, which is off at first and then means the same.
+    /// Authentication of application APIs: configs, services, locks. They are served without a login unless this is
+    /// [`Guarded::Always`]. With [`Guarded::FromFirstAdministrator`], the callers that would be rejected are only
+    /// recorded. `None`: the cluster-wide switch decides; it is initially off, which also only records them.
     pub applications: Option<Guarded>,
-    /// Administration: namespaces, cluster, switches.
+    /// Authentication of administration APIs: namespaces, cluster, switches.
     pub administration: Guarded,
-    /// Users, roles and permissions.
+    /// Whether managing users, roles and permissions requires a login.
     pub access: bool,
-    /// The settings ask for open users, roles and permissions on ports that other machines reach; not obeyed.
+    /// True if the settings disable authentication for users, roles and permissions on ports that other machines can
+    /// reach. That setting is ignored.
     pub open_access_refused: bool,
-    /// Name and password of the first administrator, made when there is none.
+    /// Name and password of the first administrator, which is created if none exists.
     pub first_administrator: Option<(String, Secret)>,
-    /// Keys of tokens; `None`: the cluster makes a secret and keeps it.
+    /// Token signing keys; with `None`, the cluster generates and stores a secret.
     pub token_keys: Option<Arc<TokenKeys>>,
-    /// Seconds for which a token is valid.
+    /// Token lifetime in seconds.
     pub token_ttl_s: u32,
-    /// The same for tokens of the web console.
+    /// Lifetime of web console tokens in seconds.
     pub console_ttl_s: u32,
-    /// Logins with accounts of the company.
+    /// SSO and LDAP settings.
     pub company: Company,
-    /// Wrong passwords of a user from one address within a minute, after which no further one is tried.
+    /// Number of failed logins per user and address within a minute, after which no more attempts are checked.
     pub failures_per_minute: u32,
-    /// Days for which the audit is kept.
+    /// Audit log retention in days.
     pub audit_days: u32,
-    /// New passwords must be hard to guess.
+    /// Whether new passwords must be hard to guess.
     pub strong_passwords: bool,
-    /// Strangers may read what the AI registry has with the scope `PUBLIC`.
+    /// Whether anonymous callers may read AI registry entries with the scope `PUBLIC`.
     pub ai_is_public: bool,
-    /// Header and value by which automation is taken for an administrator.
+    /// Header name and value that authenticate automation as an administrator.
     pub server_identity: Option<(String, Secret)>,
 }
 
-/// When an area needs a login.
+/// When a group of APIs requires a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarded {
-    /// Never.
+    /// A login is never required.
     Never,
-    /// From the moment on that the cluster has its first administrator.
+    /// A login is required once the cluster has its first administrator.
     FromFirstAdministrator,
-    /// Always.
+    /// A login is always required.
     Always,
 }
 
@@ -94,7 +95,7 @@ impl PartialEq for Access {
 
 impl Eq for Access {}
 
-/// Reads the settings for access. `is_local`: all ports listen on this machine only.
+/// Reads the access settings. `is_local` is true if all ports listen on this machine only.
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
         "auto" => Ok(Guarded::FromFirstAdministrator),
@@ -158,7 +159,7 @@ fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     if user.is_some() && !sources.has(PASSWORD) {
         sources.mistake(PASSWORD, "the first administrator requires a password");
     }
-    // A node that has run with such a password goes on without it.
+    // A node that has already run with such a password still starts, and ignores the password.
     let is_new = !sources.stored().has_data;
     let password = sources.take_secret(PASSWORD, |text| match PasswordHash::check_size(text) {
         Err(error) if is_new => Err(error.to_string()),

@@ -1,4 +1,4 @@
-//! Settings of logins with accounts of the company.
+//! SSO and LDAP settings.
 
 mod ldap;
 mod oauth2;
@@ -14,25 +14,25 @@ use domain::access::{ADMINISTRATOR, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
 
 const PASSWORD_LOGIN: &str = "RNACOS_PASSWORD_LOGIN";
 
-/// How people and applications log in with accounts of the company.
+/// How users and applications log in with external accounts (SSO and LDAP).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Company {
-    /// The directory of the company.
+    /// The LDAP directory.
     pub ldap: Option<Ldap>,
-    /// The company's identity provider.
+    /// The identity provider.
     pub oidc: Option<Oidc>,
-    /// Whether people may log in to the console with a password here. Administrators made here always may.
+    /// Whether users may log in to the console with a password. Local administrators always may.
     pub with_passwords: bool,
 }
 
 impl Company {
-    /// True if such logins are possible.
+    /// True if SSO or LDAP is configured.
     pub fn is_used(&self) -> bool {
         self.ldap.is_some() || self.oidc.is_some()
     }
 
-    /// A number that differs between nodes that find other accounts, or give them other roles. 0 without such logins. It
-    /// says nothing of secrets and addresses, which may differ.
+    /// A fingerprint that differs between nodes that resolve different accounts, or assign them different roles. 0
+    /// without SSO or LDAP. It does not cover secrets and addresses, which may differ.
     pub fn fingerprint(&self) -> u64 {
         if !self.is_used() {
             return 0;
@@ -42,14 +42,14 @@ impl Company {
         xxhash_rust::xxh3::xxh3_64(format!("{ldap}{oidc}").as_bytes())
     }
 
-    /// True if a setting names the role, so that groups of the company can give it.
+    /// True if a setting maps external groups to this role.
     pub fn names_role(&self, role: &str) -> bool {
         let ldap = self.ldap.iter().map(|ldap| &ldap.roles);
         let oidc = self.oidc.iter().map(|oidc| &oidc.roles);
         ldap.chain(oidc).any(|roles| roles.names(role))
     }
 
-    /// Warnings if secrets travel in clear text.
+    /// Returns warnings if secrets are sent in plaintext.
     pub fn exposure(&self) -> impl Iterator<Item = String> {
         let ldap = self.ldap.as_ref().and_then(Ldap::exposure);
         let oidc = self.oidc.as_ref().and_then(Oidc::exposure);
@@ -57,7 +57,7 @@ impl Company {
     }
 }
 
-/// Reads them.
+/// Reads the SSO and LDAP settings.
 pub(super) fn read(sources: &mut Sources) -> Company {
     let ldap = ldap::read(sources);
     let plain = oauth2::read(sources);
@@ -79,22 +79,22 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     company
 }
 
-/// Which groups of the company give which roles.
+/// Mapping from external groups to roles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupRoles {
-    /// Role and group.
+    /// Pairs of role and group.
     by_group: Vec<(Box<str>, Box<str>)>,
-    /// Role of everybody who logs in.
+    /// Role of every user who logs in.
     of_all: Option<Box<str>>,
 }
 
 impl GroupRoles {
-    /// The groups that are named, each with its role.
+    /// The configured groups, each with its role.
     pub fn groups(&self) -> impl Iterator<Item = (&str, &str)> {
         self.by_group.iter().map(|(role, group)| (&**role, &**group))
     }
 
-    /// The roles of a member of the groups for which `is_member` is true: ascending, each once.
+    /// The roles of a user who belongs to the groups for which `is_member` is true, sorted and deduplicated.
     pub fn of_member(&self, mut is_member: impl FnMut(&str) -> bool) -> Vec<Box<str>> {
         let mut roles: Vec<Box<str>> = self.of_all.iter().cloned().collect();
         let given = self.by_group.iter().filter(|(_, group)| is_member(group));
@@ -104,12 +104,12 @@ impl GroupRoles {
         roles
     }
 
-    /// True if a group or everybody gets this role.
+    /// True if this role is assigned to a group or to all users.
     pub fn names(&self, role: &str) -> bool {
         self.groups().any(|(one, _)| one == role) || self.of_all.as_deref() == Some(role)
     }
 
-    /// Adds the groups of r-nacos' variables, separated by commas.
+    /// Adds the comma-separated groups from an r-nacos variable.
     fn add(&mut self, role: &str, groups: &str) {
         let groups = groups.split(',').map(str::trim).filter(|group| !group.is_empty());
         self.by_group
@@ -117,7 +117,7 @@ impl GroupRoles {
     }
 }
 
-/// `ROLE=GROUP;ROLE=GROUP`. Groups may have commas and equals signs.
+/// Parses `ROLE=GROUP;ROLE=GROUP`. Group names may contain commas and equals signs.
 fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
     let expected =
         || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
@@ -137,7 +137,7 @@ fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
     Ok(roles)
 }
 
-/// A role by its name in r-nacos. Imported users of r-nacos get the same roles.
+/// Parses an r-nacos role name. Users imported from r-nacos get the same roles.
 fn role_of_r_nacos(text: &str) -> value::Parsed<Box<str>> {
     match text.to_ascii_lowercase().as_str() {
         "manager" | "admin" | "0" => Ok(ADMINISTRATOR.into()),
@@ -147,7 +147,7 @@ fn role_of_r_nacos(text: &str) -> value::Parsed<Box<str>> {
     }
 }
 
-/// Parses a text, and notes the mistake if it is wrong.
+/// Parses a value, and records an error if it is invalid.
 fn parsed<T>(
     sources: &mut Sources,
     name: &'static str,
@@ -158,20 +158,21 @@ fn parsed<T>(
     parsed.map_err(|expected| sources.mistake(name, &expected)).ok()
 }
 
-/// A secret that is a setting, or is in a file. The file is read each time, so it can be replaced while the server runs.
+/// A secret that is set directly or stored in a file. The file is read on each use, so it can be replaced while the
+/// server runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoredSecret {
     /// The secret.
     Text(Secret),
-    /// The file with it.
+    /// The file that contains the secret.
     File(PathBuf),
 }
 
 impl StoredSecret {
-    /// The secret. Blocks while a file is read.
+    /// Returns the secret. Blocks if it is read from a file.
     ///
     /// # Errors
-    /// The file cannot be read, or is empty. The text names it.
+    /// The file cannot be read, or is empty. The error message names the file.
     pub fn read(&self) -> io::Result<Secret> {
         let path = match self {
             StoredSecret::Text(secret) => return Ok(secret.clone()),

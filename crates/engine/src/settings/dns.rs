@@ -6,23 +6,24 @@ use super::{Network, Sources, value};
 use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
 
-/// Maximum length of the suffix. The names of services and of addresses need the rest.
+/// Maximum length of the suffix. The rest of a DNS name is needed for service names and addresses.
 const SUFFIX_MAX: usize = 100;
 
 /// The DNS port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dns {
-    /// Where it listens, for UDP and TCP.
+    /// Listen address, for UDP and TCP.
     pub address: SocketAddr,
-    /// The namespaces that the operator has named. `None`: the default namespace, while applications need no login.
+    /// The namespaces that the operator has configured. `None`: the default namespace, as long as applications need no
+    /// login.
     pub namespaces: Option<Namespaces>,
-    /// Time for which an answer may be cached, seconds.
+    /// TTL of responses, in seconds.
     pub ttl_s: u32,
-    /// Name of the zone, in lower case and without dots at its ends.
+    /// Name of the zone, in lower case and without leading or trailing dots.
     pub suffix: String,
 }
 
-/// Reads them; `None` if there is no DNS port.
+/// Reads the DNS settings; `None` if there is no DNS port.
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     let port = sources.take("RNACOS_DNS_PORT", value::port, || 0);
     let host = sources.take("RNACOS_DNS_HOST", value::ip, || IpAddr::V4(Ipv4Addr::LOCALHOST));

@@ -1,41 +1,40 @@
 //! Files of KEY=VALUE lines (`-e FILE`, `.env`).
 //!
-//! Blank lines and lines that begin with `#` mean nothing; `export ` before a name is ignored. A value may
-//! stand in double quotes (`\n`, `\t`, `\"`, `\\` are understood) or in single ones (taken as it is). An
-//! unquoted value ends at ` #`. Nothing is substituted: a `$` is a `$`.
+//! Blank lines and lines that begin with `#` are ignored, as is `export ` before a name. A value may be in double
+//! quotes (with the escapes `\n`, `\t`, `\"`, `\\`) or in single quotes (literal). An unquoted value ends at ` #`.
+//! There is no variable substitution: `$` is literal.
 //!
-//! Lines end as Windows, Unix or old Macs end them. The text is UTF-8, or UTF-16 as Windows' editors save it;
-//! comments may be in any encoding. What is read and probably meant otherwise is remarked upon.
+//! Windows, Unix and classic Mac line endings are accepted. The encoding is UTF-8, or UTF-16 as Windows editors save
+//! it; comments may be in any encoding. Lines that are valid but probably unintended produce warnings.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::table;
 
-/// A line that cannot be read.
+/// A line that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct Malformed {
-    /// Number of the line, from 1.
+    /// Line number, starting at 1.
     pub line: usize,
     /// What is wrong and what is expected.
     pub problem: String,
 }
 
-/// What a file says.
+/// The parsed content of an env file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvFile {
     /// The values by name.
     pub values: BTreeMap<String, String>,
-    /// What is probably meant otherwise, in sentences that begin with the line.
+    /// Warnings about probably unintended values. Each begins with its line number.
     pub remarks: Vec<String>,
 }
 
-/// Reads a file. A name that stands there twice has its last value. Every malformed line is reported, not only
-/// the first.
+/// Parses a file. If a name occurs twice, the last value wins. Every malformed line is reported, not only the first.
 ///
 /// # Errors
-/// Each line that is not one of the forms above.
+/// Returns every line that does not have one of the forms above.
 pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
     let mut file = EnvFile::default();
     let mut lines_of = BTreeMap::new();
@@ -68,7 +67,8 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
     }
 }
 
-/// UTF-16 as UTF-8: known by its byte-order mark, or by the zero byte of the first letter. Anything else as it is.
+/// Converts UTF-16 to UTF-8. UTF-16 is detected by its byte-order mark, or by the zero byte of the first letter. Other
+/// input is returned unchanged.
 fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
     let unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
@@ -83,7 +83,7 @@ fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(text.into_bytes())
 }
 
-/// The lines, without what ends them: `\n`, `\r\n` or `\r`.
+/// Splits the input into lines, without their terminators: `\n`, `\r\n` or `\r`.
 fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {
@@ -97,17 +97,17 @@ fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// A line that says something.
+/// A line that assigns a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Setting {
     name: String,
     value: String,
-    /// It is quoted so that a `$` can only be meant as one.
+    /// Whether the value is quoted in a way that makes a `$` clearly literal.
     plain: bool,
 }
 
 impl Setting {
-    /// What is probably not meant as it stands there. The value is not repeated: it may be a secret.
+    /// Returns a warning if the value is probably unintended. The warning omits the value, which may be a secret.
     fn doubt(&self) -> Option<String> {
         let Setting { name, value, plain } = self;
         table::find(name)?;
@@ -126,10 +126,11 @@ impl Setting {
     }
 }
 
-/// Quotes that word processors and chat programs make of `"` and `'`.
+/// Typographic quotes that word processors and chat programs substitute for `"` and `'`.
 const CURLY: [char; 10] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛', '«', '»'];
 
-/// True for a text with a variable as shells, Compose and Kubernetes write it: `$NAME`, `${NAME}`, `$(NAME)`.
+/// True if the value contains a variable reference in shell, Compose or Kubernetes syntax: `$NAME`, `${NAME}`,
+/// `$(NAME)`.
 pub(super) fn substitution(value: &str) -> bool {
     let mut variables = value.split('$').skip(1);
     variables.any(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '(')))
@@ -176,13 +177,13 @@ fn parse_value(text: &str) -> Result<String, String> {
     Ok(text[..end].trim_end().to_owned())
 }
 
-/// The value without the pair of quotes around all of it, read as in a file; `None` if there is no such pair. `docker run
-/// --env-file` and lists in compose files hand the quotes over.
+/// Removes a pair of quotes around the entire value, parsing it as in a file; `None` if there is no such pair.
+/// `docker run --env-file` and lists in Compose files pass the quotes through.
 pub fn unquoted(text: &str) -> Option<String> {
     match in_quotes(text)? {
         Ok((value, "")) => Some(value),
         Ok(_) => None,
-        // What a file refuses, such as `C:\data` in double quotes, counts as it stands between the quotes.
+        // A value that would be invalid in a file, such as `C:\data` in double quotes, is taken literally.
         Err(_) => {
             let inside = text.strip_prefix('"')?.strip_suffix('"')?;
             (!inside.contains('"')).then(|| inside.to_owned())
@@ -190,7 +191,7 @@ pub fn unquoted(text: &str) -> Option<String> {
     }
 }
 
-/// The value at the start of a text that begins with a quote, and the text after the closing one.
+/// Parses the quoted value at the start of the input, and returns it with the input after the closing quote.
 fn in_quotes(text: &str) -> Option<Result<(String, &str), String>> {
     if let Some(quoted) = text.strip_prefix('"') {
         return Some(in_double_quotes(quoted));

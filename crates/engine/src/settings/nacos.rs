@@ -1,46 +1,46 @@
-//! Variables of Nacos' container images (nacos-group/nacos-docker), which compose files keep when only the image is
-//! changed. This server reads none of them, so it says what to use instead. Those that ask for a login prevent that a
-//! node founds a cluster: the new cluster would be open to everybody.
+//! Variables of the Nacos container images (nacos-group/nacos-docker), which remain in Compose files when only the
+//! image is changed. This server reads none of them, so it reports what to use instead. Variables that enable
+//! authentication prevent a node from bootstrapping a cluster, because the new cluster would be unprotected.
 //!
-//! Variables for clients (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are not a mistake beside a server, and variables without
-//! a meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) do no harm. Nothing is said about either.
+//! Client variables (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are not an error next to a server, and variables without a
+//! meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) are harmless. Neither kind produces a warning.
 
 use super::value;
 
-/// What to do about a variable.
+/// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Effect {
-    /// A warning.
+    /// A warning is logged.
     Warned,
-    /// As [`Effect::Warned`], and the node does not found a cluster.
+    /// Like [`Effect::Warned`], and the node does not bootstrap a cluster.
     Refused,
 }
 
-/// A variable of Nacos' images.
+/// A variable of the Nacos images.
 #[derive(Clone, Copy, Debug)]
 struct Variable {
     /// Name of the variable, and its aliases.
     names: &'static [&'static str],
-    /// Returns whether a value asks for something that this server does not do by itself.
+    /// Returns whether a value requests behaviour that this server does not have by default.
     asks: fn(&str) -> bool,
-    /// Settings that answer the same question. With one of them nothing is said.
+    /// Equivalent settings of this server. If one of them is set, there is no warning.
     instead: &'static [&'static str],
     effect: Effect,
-    /// What to do.
+    /// Advice for the operator.
     advice: &'static str,
 }
 
-/// What the variables of Nacos in the settings of a node mean.
+/// The effects of the Nacos variables found in a node's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Carried {
-    /// One sentence for each variable that has no effect.
+    /// One warning for each variable that has no effect.
     pub(super) warnings: Vec<String>,
-    /// The sentences among them that prevent a node from founding a cluster, and the variables that they are about.
+    /// The warnings that prevent a node from bootstrapping a cluster, with the variables that they refer to.
     pub(super) refusals: Vec<(String, String)>,
 }
 
 impl Carried {
-    /// Why a node with these variables must not found a cluster. `None` if it may.
+    /// Why a node with these variables must not bootstrap a cluster. `None` if it may.
     pub(super) fn refusal(&self) -> Option<String> {
         if self.refusals.is_empty() {
             return None;
@@ -243,9 +243,10 @@ const VARIABLES: &[Variable] = &[
     },
 ];
 
-/// Looks for variables of Nacos. `given` returns the value of any name.
+/// Looks for Nacos variables. `given` returns the value of any variable.
 pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
-    // Kubernetes sets MYSQL_SERVICE_HOST in each pod beside a Service named `mysql`, and this one with it.
+    // Kubernetes sets MYSQL_SERVICE_HOST, together with this variable, in each pod whose namespace has a Service named
+    // `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));
     let mut found: Vec<(Vec<String>, &Variable)> = Vec::new();
     for variable in VARIABLES {
@@ -259,7 +260,7 @@ pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
             };
             let is_switch = value::boolean(&text).is_ok();
             let shown = if is_switch { format!("{name}={text}") } else { name };
-            // One sentence for all variables with the same advice.
+            // One warning for all variables with the same advice.
             match found
                 .iter_mut()
                 .find(|(_, other)| other.advice == variable.advice)
@@ -289,7 +290,7 @@ fn spellings(name: &str) -> [String; 3] {
     [name.to_owned(), small, dotted]
 }
 
-/// The variables as a table in Markdown, for docs/settings.md.
+/// Renders the variables as a Markdown table, for docs/settings.md.
 pub fn nacos_markdown() -> String {
     let mut text = String::from("| Variable of the images of Nacos | Reason, or replacement |\n|---|---|\n");
     for same in VARIABLES.chunk_by(|one, next| one.advice == next.advice) {

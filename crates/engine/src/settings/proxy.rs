@@ -1,16 +1,16 @@
-//! The proxy for outgoing requests, and the hosts that are reached without it.
+//! The proxy for outgoing requests, and the hosts that bypass it.
 
 use std::net::IpAddr;
 
 use super::{Secret, value};
 use domain::model::Subnet;
 
-/// The proxy for requests to identity providers and receivers of webhooks.
+/// The proxy for requests to identity providers and webhook receivers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proxy {
-    /// Its URL, which may contain a password.
+    /// The proxy URL, which may contain a password.
     pub url: Secret,
-    /// Hosts that are reached without it; `None` if the setting is not there.
+    /// Hosts that bypass the proxy; `None` if not configured.
     pub direct: Option<DirectHosts>,
 }
 
@@ -21,13 +21,13 @@ pub struct DirectHosts(Vec<(Hosts, Option<u16>)>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Hosts {
     All,
-    /// This name, in lower case, and all names below it.
+    /// This domain, in lower case, and all its subdomains.
     Domain(String),
     Network(Subnet),
 }
 
 impl Proxy {
-    /// The URL of the proxy, unless this server is reached without it. No name is resolved for that.
+    /// Returns the proxy URL, unless this host bypasses the proxy. No name is resolved for the check.
     pub fn url_for(&self, host: &str, port: u16) -> Option<&str> {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         let address = host.parse::<IpAddr>().ok().map(|address| address.to_canonical());
@@ -47,7 +47,7 @@ impl Proxy {
     }
 }
 
-/// Names, addresses and networks, separated by commas or spaces.
+/// Parses names, addresses and networks, separated by commas or spaces.
 pub(super) fn direct_hosts(text: &str) -> value::Parsed<DirectHosts> {
     let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
     let entries = entries.map(entry).collect::<Option<_>>();

@@ -1,27 +1,27 @@
-//! Values in quotes. `docker run --env-file` and lists in compose files hand the quotes over. They are not part of the value,
-//! as in an env file.
+//! Quoted values. `docker run --env-file` and lists in Compose files pass the quotes through. As in an env file, they
+//! are not part of the value.
 //!
-//! Earlier versions took them for a part of the value. So a data folder may have quotes in its name, and other nodes,
-//! scripts and users may know secrets with them. What a node has stored decides what counts: an upgrade must not start it on
-//! an empty folder, or refuse a value with which it was running.
+//! Earlier versions treated them as part of the value. A data directory may therefore have quotes in its name, and
+//! other nodes, scripts and users may know secrets in quoted form. The node's stored data decides which form applies:
+//! an upgrade must not start the node on an empty directory, or reject a value with which it was running.
 
 use std::path::Path;
 
 use super::sources::Sources;
 
-/// What an earlier version has stored, as far as it changes the meaning of the settings.
+/// Data stored by an earlier version that affects how the settings are interpreted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Stored {
-    /// Whether this node has data, in any of the folders below.
+    /// Whether this node has data in any of the candidate directories.
     pub(super) has_data: bool,
-    /// The folder with the quotes of the setting in its name, if the data are there and nowhere else.
+    /// The directory with the setting's quotes in its name, if the data is there and nowhere else.
     pub(super) quoted_folder: Option<String>,
-    /// What to do about it.
+    /// Warnings that tell the operator what to do.
     pub(super) warnings: Vec<String>,
 }
 
 impl Stored {
-    /// Looks at the data folder of the settings. `holds_data` returns whether a node has used a folder.
+    /// Inspects the configured data directory. `holds_data` returns whether a node has used a directory.
     pub(super) fn find(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> Stored {
         let mut names = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"].into_iter();
         let Some((name, folder)) = names.find_map(|name| Some((name, sources.value(name)?))) else {
@@ -63,7 +63,7 @@ impl Stored {
     }
 }
 
-/// A path as one word of a shell command.
+/// Quotes a path as a single shell word.
 fn for_shell(path: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     if path.chars().all(is_plain) {

@@ -1,4 +1,4 @@
-//! Reads each group of settings from their sources, and checks that they fit together.
+//! Reads each group of settings from their sources, and checks that they are consistent.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -17,11 +17,11 @@ use domain::model::validate::METADATA_MAX;
 /// Upper limit in characters for the configurable size of metadata. A page of 256 records must fit into one message
 /// between nodes.
 const METADATA_MOST: u64 = 32_768;
-/// A lower value for the memory is taken for a number that lacks its unit.
+/// A lower memory value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
 const DESCRIPTORS_RESERVED: u64 = 1_024;
-/// Difference between the port of the console and the HTTP port, as in r-nacos.
+/// Offset of the console port from the HTTP port, as in r-nacos.
 const CONSOLE_PORT_OFFSET: u16 = 2_000;
 
 impl Settings {
@@ -171,7 +171,7 @@ fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathB
     }
 }
 
-/// Default for the maximum number of connections, derived from the limit of open files.
+/// Default for the maximum number of connections, derived from the open file limit.
 fn connections_default() -> usize {
     match crate::platform::open_files_max() {
         Some(files) => {
@@ -232,7 +232,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     });
     let is_own = |other: &str| address::same(other, &node_address);
     let join_address = sources.take_optional("RNACOS_RAFT_JOIN_ADDR", value::host_port);
-    // The Helm chart of r-nacos gives every pod the address of the first one, which founds the cluster.
+    // The r-nacos Helm chart gives every pod the address of the first one, which bootstraps the cluster.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
     let members = sources.take_optional("RNACOS_RAFT_MEMBERS", value::addresses);
     let members = members.into_iter().flatten();

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 const HOST: &str = "_SERVICE_HOST";
 
-/// Removes these variables. Returns a remark for each that has the name of a setting.
+/// Removes the service link variables. Returns a warning for each that has the name of a setting.
 pub(super) fn remove(environment: &mut BTreeMap<String, String>) -> Vec<String> {
     let services: Vec<String> = environment
         .keys()

@@ -1,4 +1,4 @@
-//! Where values come from, and what is wrong with them.
+//! The sources of setting values, and validation errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -26,19 +26,19 @@ pub const COMMAND_LINE: [&str; 14] = [
     "RNACOS_WEBHOOK_SECRET",
 ];
 
-/// The file that is read when none is named.
+/// The file that is read when none is specified.
 const DEFAULT_FILE: &str = ".env";
 
-/// Where a value stands.
+/// The source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ValueSource {
-    /// On the command line.
+    /// A command-line flag.
     Flag,
-    /// In the environment.
+    /// An environment variable.
     Environment,
-    /// In an env file.
+    /// An env file.
     File(PathBuf),
-    /// Nowhere.
+    /// Not set; the default applies.
     Default,
 }
 
@@ -53,7 +53,7 @@ impl fmt::Display for ValueSource {
     }
 }
 
-/// One thing that is wrong.
+/// One settings error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
     /// Name of the setting, or of the file.
@@ -64,7 +64,7 @@ pub struct Mistake {
     pub expected: String,
 }
 
-/// Everything that is wrong. Never empty.
+/// All settings errors. Never empty.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct Mistakes(pub Vec<Mistake>);
 
@@ -87,7 +87,7 @@ impl fmt::Display for Mistakes {
     }
 }
 
-/// The values of one process, and what was found wrong while taking them.
+/// The setting values of one process, and the errors found while reading them.
 #[derive(Debug)]
 pub struct Sources {
     flags: BTreeMap<String, String>,
@@ -95,19 +95,19 @@ pub struct Sources {
     file: BTreeMap<String, String>,
     /// Where `file` was read from.
     path: PathBuf,
-    /// What the file says and probably means otherwise.
+    /// Warnings about probably unintended values in the file.
     remarks: Vec<String>,
-    /// Variables of Kubernetes that have the name of a setting.
+    /// Kubernetes service link variables that have the name of a setting.
     links: Vec<String>,
-    /// What an earlier version has stored.
+    /// Data stored by an earlier version.
     stored: Stored,
     mistakes: Vec<Mistake>,
-    /// Name, value in force (secrets hidden), source; in the order they were taken.
+    /// Name, effective value (secrets masked) and source of each setting, in the order in which they were read.
     taken: Vec<(String, String, ValueSource)>,
 }
 
 impl Sources {
-    /// Values of the command line and of the environment. An empty value is none.
+    /// Creates the sources from command-line and environment values. An empty value counts as unset.
     pub fn new(flags: BTreeMap<String, String>, environment: BTreeMap<String, String>) -> Sources {
         let [flags, mut environment] = [flags, environment].map(|mut values| {
             values.retain(|_, value| !without_quotes(value).trim().is_empty());
@@ -128,7 +128,7 @@ impl Sources {
         }
     }
 
-    /// Adds a file: the named one, which must be there, or ./.env if that is there.
+    /// Adds a file: the specified one, which must exist, or ./.env if it exists.
     pub fn add_file(&mut self, named: Option<&Path>, read: impl Fn(&Path) -> std::io::Result<Vec<u8>>) {
         self.path = named.unwrap_or(Path::new(DEFAULT_FILE)).to_owned();
         let text = match read(&self.path) {
@@ -156,18 +156,18 @@ impl Sources {
         }
     }
 
-    /// Looks for data of an earlier version, which may change what the settings mean (`Stored`). `holds_data` returns
-    /// whether a node has used a folder.
+    /// Looks for data of an earlier version, which may affect how the settings are interpreted (`Stored`). `holds_data`
+    /// returns whether a node has used a directory.
     pub fn look_for_data(&mut self, holds_data: impl Fn(&Path) -> bool) {
         self.stored = Stored::find(self, holds_data);
     }
 
-    /// What an earlier version has stored.
+    /// Data stored by an earlier version.
     pub(super) fn stored(&self) -> &Stored {
         &self.stored
     }
 
-    /// Adds a sentence that the running server repeats until the settings are changed.
+    /// Adds a warning that the running server repeats until the settings are changed.
     pub(super) fn warn(&mut self, sentence: String) {
         self.stored.warnings.push(sentence);
     }
@@ -181,7 +181,7 @@ impl Sources {
     ) -> T {
         self.take_optional(name, parse).unwrap_or_else(|| {
             let default = default();
-            // Of the default the table tells how it is found; in force is what was found.
+            // The table only describes how the default is computed; show the computed value instead.
             if let Some((_, shown, ValueSource::Default)) = self.taken.last_mut() {
                 *shown = default.to_string();
             }
@@ -189,7 +189,7 @@ impl Sources {
         })
     }
 
-    /// The value of a setting that may be absent. A wrong one is remembered and counts as absent.
+    /// The value of an optional setting. An invalid value is recorded as an error and treated as unset.
     pub(super) fn take_optional<T>(
         &mut self,
         name: &'static str,
@@ -224,7 +224,7 @@ impl Sources {
         }
     }
 
-    /// A secret, with the form in which others may know it from an earlier version.
+    /// Reads a secret, including the quoted form that an earlier version may have used.
     pub(super) fn take_secret(
         &mut self,
         name: &'static str,
@@ -234,13 +234,13 @@ impl Sources {
         Some(secret.with_quoted(self.quoted(name)))
     }
 
-    /// The value with its quotes, if this node has data. It was running with that, so it may go on even if the value is
-    /// wrong without them.
+    /// The value with its quotes, if this node has data. The node was running with that value, so it may keep using it
+    /// even if the unquoted value is invalid.
     pub(super) fn accepted_earlier(&self, name: &str) -> Option<String> {
         self.quoted(name).filter(|_| self.stored.has_data)
     }
 
-    /// The value in force, if somebody has given one. The name need not be that of a setting.
+    /// The effective value, if one was set. The name need not be that of a setting.
     pub(super) fn value(&self, name: &str) -> Option<String> {
         self.look_up(name).map(|(value, _)| value)
     }
@@ -252,12 +252,12 @@ impl Sources {
         is_quoted.then(|| text.to_owned())
     }
 
-    /// True when somebody has given the setting.
+    /// True if the setting was set explicitly.
     pub(super) fn has(&self, name: &str) -> bool {
         self.look_up(name).is_some()
     }
 
-    /// Remembers that a value does not go with another.
+    /// Records that a value conflicts with another setting.
     pub(super) fn mistake(&mut self, name: &'static str, expected: &str) {
         let is_secret = find(name).is_some_and(|setting| setting.secret);
         let given = self.look_up(name).map(|(text, source)| match is_secret {
@@ -281,7 +281,7 @@ impl Sources {
         Some((text, source))
     }
 
-    /// The text in force, as it was given.
+    /// The effective raw value and its source.
     fn given(&self, name: &str) -> Option<(&str, ValueSource)> {
         let mut sources = [
             (&self.flags, ValueSource::Flag),
@@ -292,8 +292,8 @@ impl Sources {
         sources.find_map(|(values, source)| Some((values.get(name)?.as_str(), source)))
     }
 
-    /// Secrets that the file has with other values than those in force. While a secret is replaced, the old one may still
-    /// be in the environment of the shell.
+    /// Warns about secrets whose value in the file is overridden by a different one. During secret rotation, the old
+    /// value may still be in the shell's environment.
     fn hidden_secrets(&self) -> impl Iterator<Item = String> {
         SETTINGS.iter().filter(|setting| setting.secret).filter_map(|setting| {
             let (name, path) = (setting.name, self.path.display());
@@ -312,8 +312,8 @@ impl Sources {
         })
     }
 
-    /// What is probably meant otherwise than it is taken: names that do nothing here, variables that nobody
-    /// replaced, and what the file was remarked upon.
+    /// Warnings about probably unintended settings: names that have no effect, unsubstituted variables, and warnings
+    /// from parsing the file.
     pub fn warnings(&self) -> Vec<String> {
         let path = self.path.display();
         let remarks = self.remarks.iter().map(|remark| format!("{path}, {remark}"));
@@ -348,7 +348,7 @@ impl Sources {
             .collect()
     }
 
-    /// Why a name that is not a setting does nothing.
+    /// Explains why a name that is not a setting has no effect.
     fn about(&self, name: &str) -> Option<String> {
         if COMMAND_LINE.contains(&name) {
             return None;
@@ -366,7 +366,7 @@ impl Sources {
         })
     }
 
-    /// The settings in force, as an env file with comments.
+    /// The effective settings, as an env file with comments.
     pub fn printed(&self) -> String {
         let mut text = String::new();
         for (name, value, source) in &self.taken {
@@ -380,10 +380,10 @@ impl Sources {
         text
     }
 
-    /// Ends the taking.
+    /// Finishes reading the settings.
     ///
     /// # Errors
-    /// Every mistake.
+    /// Returns all errors that were recorded.
     pub fn finish(self) -> Result<(), Mistakes> {
         if self.mistakes.is_empty() {
             Ok(())
@@ -392,8 +392,8 @@ impl Sources {
         }
     }
 
-    /// Names that were meant for this server and that no row of the table has: those that begin with RNACOS_, in
-    /// any spelling, and in the file those that nearly are a setting.
+    /// Unknown names that were meant for this server: those that begin with RNACOS_, in any spelling, and those in the
+    /// file that closely resemble a setting.
     fn foreign_names(&self) -> BTreeSet<&str> {
         let is_ours = |name: &str| spelled(name).starts_with("RNACOS_");
         let environment = self.environment.keys().filter(|name| is_ours(name));
@@ -406,7 +406,7 @@ impl Sources {
     }
 }
 
-/// A name as names of settings are written.
+/// Normalizes a name to the spelling used for settings.
 fn spelled(name: &str) -> String {
     name.to_ascii_uppercase().replace(['-', '.'], "_")
 }
@@ -425,7 +425,7 @@ fn nearest(name: &str) -> Option<&'static str> {
     domain::model::nearest(name, SETTINGS.iter().map(|setting| setting.name), 3)
 }
 
-/// A value with `***` in the place of the login, if it is an address with one.
+/// Replaces the credentials with `***`, if the value is a URL that contains any.
 fn hide_login(value: &str) -> String {
     let Some((login, place)) = value.rsplit_once('@').filter(|(login, _)| login.contains(':')) else {
         return value.to_owned();

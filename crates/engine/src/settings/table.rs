@@ -1,5 +1,5 @@
-//! Every setting once: its names, its default, its meaning. `--help`, `--print-settings`, the check for
-//! unknown names and the tables in docs/settings.md are made from these rows.
+//! The single definition of every setting: its names, default and description. `--help`, `--print-settings`, the check
+//! for unknown names and the tables in docs/settings.md are generated from these rows.
 
 /// One setting.
 #[derive(Clone, Copy, Debug)]
@@ -8,26 +8,27 @@ pub struct Setting {
     pub name: &'static str,
     /// Name of the flag, without the dashes.
     pub flag: &'static str,
-    /// What kind of value, as `--help` shows it.
+    /// The value placeholder shown in `--help`.
     pub value: &'static str,
-    /// Default in words that an operator can read.
+    /// Human-readable description of the default.
     pub default: &'static str,
-    /// Unit, meaning, effect.
+    /// Help text: unit, meaning and effect.
     pub help: &'static str,
-    /// Where it stands in `--help`.
+    /// The section of `--help` in which the setting appears.
     pub group: &'static str,
-    /// Never shown.
+    /// Whether the value is a secret, which is never shown.
     pub secret: bool,
-    /// Version that had it first, as its heading in CHANGELOG.md.
+    /// The version that introduced the setting, as its heading in CHANGELOG.md.
     pub since: &'static str,
 }
 
-/// A variable r-nacos knows and this server does not take, so that nobody wonders why it does nothing.
+/// An r-nacos variable that this server does not support. It is listed so that a warning can explain why it has no
+/// effect.
 #[derive(Clone, Copy, Debug)]
 pub struct NotTaken {
     /// Name of the variable.
     pub name: &'static str,
-    /// Why not, and what to do instead.
+    /// Why it is not supported, and what to do instead.
     pub why: &'static str,
 }
 
@@ -1228,7 +1229,7 @@ const WRONG_PASSWORDS: &str = "use RNACOS_LOGIN_FAILURES_PER_MINUTE to limit fai
 const BEAT_TIMEOUTS: &str = "the heartbeat timeouts are 15 s and 30 s, as in Nacos; instances can override them in their metadata \
      (preserved.heart.beat.timeout, preserved.ip.delete.timeout)";
 
-/// The variables of r-nacos that are not taken.
+/// The r-nacos variables that are not supported.
 pub const NOT_TAKEN: &[NotTaken] = &[
     no("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
     no(
@@ -1287,12 +1288,12 @@ pub const NOT_TAKEN: &[NotTaken] = &[
     ),
 ];
 
-/// The row of a name.
+/// Looks up a setting by name.
 pub fn find(name: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.name == name)
 }
 
-/// The settings in Markdown, for docs/settings.md: a section with a table for each group.
+/// Renders the settings as Markdown, for docs/settings.md: a section with a table for each group.
 pub fn markdown() -> String {
     let mut text = String::new();
     let mut group = "";
@@ -1317,7 +1318,7 @@ pub fn markdown() -> String {
     text
 }
 
-/// The variables of r-nacos that are not taken, as a table in Markdown.
+/// Renders the unsupported r-nacos variables as a Markdown table.
 pub fn not_taken_markdown() -> String {
     let mut text = String::from("| Variable of r-nacos | Reason, or replacement |\n|---|---|\n");
     for variable in NOT_TAKEN {

@@ -1,4 +1,4 @@
-//! Settings from scripted sources.
+//! Tests of the settings, with in-memory sources.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -317,7 +317,7 @@ fn who_listens_to_everybody_is_warned_and_print_settings_says_so() {
     let open = printed(&[]);
     assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
     assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
-    // Values, and not how they are found.
+    // Shows the computed values, not how they are computed.
     assert!(open.contains("# RNACOS_GRPC_PORT: 9848 (default)\n"), "{open}");
     assert!(
         open.contains("# RNACOS_RAFT_AUTO_INIT: true (default)\n"),
@@ -474,7 +474,7 @@ fn quotes_that_docker_hands_over_are_no_part_of_a_value() {
         settings.access.first_administrator.unwrap().1.expose(),
         "correct horse"
     );
-    // In a file, inner quotes are meant.
+    // In a file, inner quotes are intentional.
     let file = "RNACOS_CLUSTER_TOKEN='\"a-secret\"'\n";
     let settings = invoke(&["-e", "env01"], &[], file).unwrap().settings;
     assert!(settings.cluster.token.unwrap().forms().eq(["\"a-secret\""]));

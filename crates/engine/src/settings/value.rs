@@ -1,41 +1,41 @@
-//! Texts of settings to values. An error says what is expected; the caller adds name and value.
+//! Parsers for setting values. An error says what is expected; the caller adds the name and the value.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use domain::model::Subnet;
 
-/// A text that is never shown, not even by `Debug`.
+/// A string that is never shown, not even by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret {
     text: String,
-    /// The text with the quotes in which it was given.
+    /// The secret with the quotes in which it was given.
     quoted: Option<String>,
 }
 
 impl Secret {
-    /// Keeps `text` from logs.
+    /// Wraps `text` so that it does not appear in logs.
     pub fn new(text: String) -> Secret {
         Secret { text, quoted: None }
     }
 
-    /// Adds the text with the quotes in which it was given, if there were any.
+    /// Adds the quoted form in which the secret was given, if there is one.
     pub(super) fn with_quoted(self, quoted: Option<String>) -> Secret {
         Secret { quoted, ..self }
     }
 
-    /// The text, for the one place that needs it.
+    /// Exposes the secret, for the one place that needs it.
     pub fn expose(&self) -> &str {
         &self.text
     }
 
-    /// The text with the quotes in which it was given; `None` without quotes. Earlier versions took the quotes for a part
-    /// of the secret, so other nodes, scripts and stored data may still have it in this form.
+    /// The secret with the quotes in which it was given; `None` without quotes. Earlier versions treated the quotes as
+    /// part of the secret, so other nodes, scripts and stored data may still have it in this form.
     pub fn expose_quoted(&self) -> Option<&str> {
         self.quoted.as_deref()
     }
 
-    /// All forms in which others may know the secret.
+    /// All forms of the secret that may be in use.
     pub fn forms(&self) -> impl Iterator<Item = &str> {
         std::iter::once(self.expose()).chain(self.expose_quoted())
     }
@@ -53,10 +53,10 @@ pub(super) fn text(value: &str) -> Parsed<String> {
     Ok(value.to_owned())
 }
 
-/// Maximum length of the name of a cluster in characters: the console shows it in the narrow menu.
+/// Maximum length of a cluster name in characters: the console shows it in the narrow menu.
 const TITLE_MAX: usize = 40;
 
-/// A name that people read.
+/// Parses a display name.
 pub(super) fn title(value: &str) -> Parsed<String> {
     let is_short = value.chars().nth(TITLE_MAX).is_none();
     if !is_short || value.chars().any(char::is_control) {
@@ -67,7 +67,7 @@ pub(super) fn title(value: &str) -> Parsed<String> {
     Ok(value.to_owned())
 }
 
-/// A colour as in CSS, with six digits.
+/// Parses a CSS colour with six hex digits.
 pub(super) fn colour(value: &str) -> Parsed<String> {
     let digits = value.strip_prefix('#').unwrap_or_default();
     if digits.len() != 6 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
@@ -83,7 +83,7 @@ pub(super) fn secret(value: &str) -> Parsed<Secret> {
     Ok(Secret::new(value.to_owned()))
 }
 
-/// The URL of a proxy, which may contain a password.
+/// Parses a proxy URL, which may contain a password.
 pub(super) fn proxy(value: &str) -> Parsed<Secret> {
     let address = value
         .strip_prefix("http://")
@@ -122,10 +122,10 @@ pub(super) fn within(value: &str, least: u64, most: u64) -> Parsed<u64> {
         .ok_or_else(expected)
 }
 
-/// A Boolean, in any case.
+/// Parses a boolean, case-insensitively.
 ///
 /// # Errors
-/// The text is none.
+/// The value is not a boolean.
 pub fn boolean(value: &str) -> Parsed<bool> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "1" | "yes" | "on" => Ok(true),
@@ -147,7 +147,7 @@ pub(super) fn ip(value: &str) -> Parsed<IpAddr> {
 /// Checks a `host:port`. The host is a name, an IPv4 address, or an IPv6 address in brackets.
 ///
 /// # Errors
-/// What is expected.
+/// Returns a description of the expected format.
 pub fn host_port(value: &str) -> Result<String, String> {
     let expected = || "expected host:port, such as 10.0.0.1:9848".to_owned();
     let (host, port) = value.rsplit_once(':').ok_or_else(expected)?;
@@ -159,7 +159,7 @@ pub fn host_port(value: &str) -> Result<String, String> {
     Ok(value.to_owned())
 }
 
-/// A `host:port` of the HTTP port that clients can connect to.
+/// Parses the `host:port` at which clients can reach the HTTP port.
 pub(super) fn client_address(value: &str) -> Parsed<String> {
     let is_any = value
         .parse()
@@ -170,12 +170,12 @@ pub(super) fn client_address(value: &str) -> Parsed<String> {
     })
 }
 
-/// Several of `host:port`, separated by commas.
+/// Parses a comma-separated list of `host:port`.
 pub(super) fn addresses(value: &str) -> Parsed<Vec<String>> {
     value.split(',').map(|one| host_port(one.trim())).collect()
 }
 
-/// A number from 1, or the name of a pod of a StatefulSet: `rnacos-0` is node 1.
+/// Parses a positive number, or the name of a StatefulSet pod: `rnacos-0` is node 1.
 pub(super) fn node_id(value: &str) -> Parsed<u64> {
     match value.rsplit_once('-') {
         Some((name, ordinal)) if !name.is_empty() => {
@@ -187,7 +187,7 @@ pub(super) fn node_id(value: &str) -> Parsed<u64> {
     }
 }
 
-/// Bytes with an optional unit: `536870912`, `512MiB`, `512M`, `1g`. Units are powers of 1024.
+/// Parses a size with an optional unit: `536870912`, `512MiB`, `512M`, `1g`. Units are powers of 1024.
 pub(super) fn bytes(value: &str) -> Parsed<u64> {
     let expected = || "expected a number of bytes with an optional unit (KiB, MiB or GiB)".to_owned();
     let digits = value.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -204,10 +204,10 @@ pub(super) fn bytes(value: &str) -> Parsed<u64> {
     number.checked_mul(factor).ok_or_else(expected)
 }
 
-/// Parses a time of at least a minute, with its unit: `90m`, `6h`, `1d`.
+/// Parses a duration of at least a minute, with its unit: `90m`, `6h`, `1d`.
 ///
 /// # Errors
-/// What is expected.
+/// Returns a description of the expected format.
 pub fn interval(value: &str) -> Result<std::time::Duration, String> {
     let expected = || "expected a duration such as 90m, 6h or 1d".to_owned();
     let (number, unit) = value.split_at(value.trim_end_matches(|c: char| c.is_ascii_alphabetic()).len());
@@ -222,7 +222,7 @@ pub fn interval(value: &str) -> Result<std::time::Duration, String> {
     seconds.map(std::time::Duration::from_secs).ok_or_else(expected)
 }
 
-/// A comma list of origins, as browsers send them.
+/// Parses a comma-separated list of origins, as browsers send them.
 pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
     let origin = |text: &str| {
         let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
@@ -235,7 +235,7 @@ pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
     })
 }
 
-/// A comma list of host names.
+/// Parses a comma-separated list of host names.
 pub(super) fn host_names(value: &str) -> Parsed<Vec<String>> {
     let name = |text: &str| {
         let text = text.trim().to_ascii_lowercase();
@@ -245,14 +245,14 @@ pub(super) fn host_names(value: &str) -> Parsed<Vec<String>> {
     names.ok_or_else(|| "expected a comma-separated list of host names such as nacos.example.com".to_owned())
 }
 
-/// A comma list of networks.
+/// Parses a comma-separated list of networks.
 pub(super) fn networks(value: &str) -> Parsed<Vec<Subnet>> {
     let each = value.split(',').map(|text| text.trim().parse::<Subnet>());
     each.collect::<Result<_, _>>()
         .map_err(|_| "expected a comma-separated list of CIDR ranges such as 127.0.0.0/8".to_owned())
 }
 
-/// A comma list of ports and ranges of them.
+/// Parses a comma-separated list of ports and port ranges.
 pub(super) fn port_ranges(value: &str) -> Parsed<Vec<RangeInclusive<u16>>> {
     let range = |text: &str| {
         let (first, last) = text.split_once('-').unwrap_or((text, text));

@@ -1,4 +1,4 @@
-//! Large texts as JSON strings. A text is encoded for its first reader, and kept for those that follow.
+//! Cache of large strings encoded as JSON. A string is encoded for its first reader, and cached for later ones.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,37 +9,37 @@ use tokio::sync::OnceCell;
 
 use super::{LARGE_BYTES, SharedJson, in_turn};
 
-/// Beyond this size of all kept texts, those that nobody is receiving are dropped. The others must stay: otherwise each
-/// slow reader could hold a copy of its own.
+/// Above this total size, the cached strings that no client is receiving are evicted. The others must stay: otherwise
+/// each slow reader could have its own copy.
 const KEPT_BYTES_MAX: usize = 64 << 20;
-/// A text is dropped if nobody has asked for it between two sweeps.
+/// Sweep interval. A string is evicted if it was not requested between two sweeps.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 
-/// The large texts that clients have read lately.
+/// Cache of the large strings that clients have read recently.
 #[derive(Debug, Default)]
 pub struct LargeTexts(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    /// By address and length of the text. Checksums could be made to collide.
+    /// Keyed by the address and length of the string. Checksums could be made to collide.
     texts: HashMap<(usize, usize), Text>,
-    /// Size of these texts.
+    /// Total size of the cached strings.
     bytes: usize,
 }
 
 #[derive(Debug)]
 struct Text {
-    /// Held so that no other text gets its address.
+    /// Retained so that no other string gets the same address.
     plain: Bytes,
-    /// Set to `None` if the text is not UTF-8.
+    /// Set to `None` if the string is not valid UTF-8.
     json: Arc<OnceCell<Option<SharedJson>>>,
-    /// True if somebody has asked for it since the last sweep.
+    /// True if the string was requested since the last sweep.
     is_wanted: bool,
 }
 
 impl LargeTexts {
-    /// The text as a JSON string. `None` if it is small or not UTF-8: the caller then encodes it with the rest of its
-    /// answer. Readers share the result if they pass clones of the same `Bytes`.
+    /// Encodes `text` as a JSON string. `None` if it is small or not valid UTF-8: the caller then encodes it with the
+    /// rest of its response. Readers share the result if they pass clones of the same `Bytes`.
     ///
     /// # Cancel safety
     /// If the future is dropped, the next reader does the work.
@@ -55,7 +55,7 @@ impl LargeTexts {
         json.get_or_init(encode).await.clone()
     }
 
-    /// Drops texts that nobody reads any more; never returns.
+    /// Periodically evicts unused strings; never returns.
     pub async fn sweep(&self) {
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
@@ -91,7 +91,7 @@ impl Kept {
         json
     }
 
-    /// Drops the texts that nobody is receiving or waiting for, unless `keeps` is true for them.
+    /// Evicts the strings that no client is receiving or waiting for, unless `keeps` is true for them.
     fn drop_unused(&mut self, keeps: impl Fn(&mut Text) -> bool) {
         self.texts.retain(|_, text| {
             let is_received = text

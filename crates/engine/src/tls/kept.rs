@@ -1,8 +1,8 @@
-//! Copies of the certificates and keys in use, in the data folder.
+//! Last known good copies of the certificates and keys, saved in the data directory.
 //!
-//! A renewal can leave files that do not belong together. A running server then keeps the previous ones. With these
-//! copies it also does so after a restart, so that a faulty renewal cannot keep a cluster from starting. A copy only
-//! counts for the file names from which it was read: whoever changes the settings learns of a mistake at once.
+//! A renewal can leave files that do not match. A running server then keeps the previous ones. With these copies it
+//! also does so after a restart, so that a faulty renewal cannot prevent a cluster from starting. A copy is only valid
+//! for the file names from which it was read, so an operator who changes the settings sees an error immediately.
 //!
 //! ```text
 //! rnacos certificate 1
@@ -23,8 +23,8 @@ const HEAD: &[u8] = b"rnacos certificate 1";
 /// Contents of a file, with its name.
 pub(super) type Content = (PathBuf, Vec<u8>);
 
-/// Stores a copy that only the user of the server can read. A failure is logged: only the protection at the next start
-/// is lost.
+/// Saves a copy that only the server's user can read. A failure is only logged, since it merely loses the fallback for
+/// the next start.
 pub(super) fn store(copy: &Path, contents: &[Content]) {
     let encoded = encode(contents);
     if std::fs::read(copy).is_ok_and(|present| present == encoded) {
@@ -38,7 +38,7 @@ pub(super) fn store(copy: &Path, contents: &[Content]) {
     }
 }
 
-/// The contents of these files when they were last usable.
+/// Loads the last valid contents of these files.
 pub(super) fn load(copy: &Path, files: &[PathBuf]) -> Option<Vec<Content>> {
     let contents = decode(&std::fs::read(copy).ok()?)?;
     let is_same = contents.iter().map(|(file, _)| file).eq(files);
@@ -59,7 +59,7 @@ pub(super) fn forget(copy: &Path) {
 
 fn replace(copy: &Path, bytes: &[u8]) -> io::Result<()> {
     let folder = copy.parent().unwrap_or(Path::new("."));
-    // Temporary files can only be read by their owner, and keep this when they get their name.
+    // Temporary files are readable only by their owner, and keep that mode when they are renamed.
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
     file.write_all(bytes)?;
     file.as_file().sync_all()?;

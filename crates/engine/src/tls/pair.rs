@@ -18,10 +18,10 @@ use x509_cert::der::Decode;
 use super::kept::Content;
 use crate::clock::Validity;
 
-/// Maximum size of a file. The authorities of a whole system take 250 KiB.
+/// Maximum size of a file. A complete system CA bundle is about 250 KiB.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
-/// Reason why certificates or keys cannot be used.
+/// Error when loading certificates or keys.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be read.
@@ -29,11 +29,11 @@ pub enum TlsError {
     File {
         /// The file.
         path: PathBuf,
-        /// The reason.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// A file has the wrong contents.
+    /// A file has invalid content.
     #[error("{} {problem}", path.display())]
     Contents {
         /// The file.
@@ -41,7 +41,7 @@ pub enum TlsError {
         /// What is wrong, and what to do.
         problem: String,
     },
-    /// Certificate and key do not belong together.
+    /// The certificate and the key do not match.
     #[error(
         "the certificate in {} does not match the private key in {} (the server certificate must be the first in its \
          file)",
@@ -53,17 +53,17 @@ pub enum TlsError {
         /// The file with the key.
         key: PathBuf,
     },
-    /// The TLS library refuses the settings.
+    /// The TLS library rejects the configuration.
     #[error("failed to configure TLS: {0}")]
     Library(#[from] rustls::Error),
 }
 
-/// A certificate, as far as operators need to know it.
+/// Summary of a certificate for operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
     /// Subject of the certificate, such as `CN=node-1.example`. Can be empty.
     pub subject: String,
-    /// Time for which it is valid. `None` if the certificate cannot be decoded completely.
+    /// The validity period. `None` if the certificate cannot be decoded completely.
     pub validity: Option<Validity>,
 }
 
@@ -90,16 +90,16 @@ impl Certificate {
 
 /// A certificate chain with its key.
 pub struct Pair {
-    /// In the form that the TLS library needs.
+    /// The chain and key in the form that the TLS library needs.
     pub(super) certified: Arc<CertifiedKey>,
     /// The certificates, beginning with the server's own.
     pub certificates: Vec<Certificate>,
-    /// The contents of both files, for the next start.
+    /// The contents of both files, saved for the next start.
     pub(super) contents: [Content; 2],
 }
 
 impl Pair {
-    /// Reads a pair and checks that certificate and key belong together. Blocks on the disk.
+    /// Reads a pair and checks that the certificate and the key match. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`] names the file.
@@ -107,7 +107,7 @@ impl Pair {
         Pair::decode([read(certificates)?, read(key)?])
     }
 
-    /// Decodes the contents of both files. The names are for errors.
+    /// Decodes the contents of both files. The file names are used in errors.
     pub(super) fn decode(contents: [Content; 2]) -> Result<Pair, TlsError> {
         let [(chain, chain_pem), (key, key_pem)] = &contents;
         let ders = certificates(chain, chain_pem)?;
@@ -118,7 +118,7 @@ impl Pair {
                 certificates: chain.to_owned(),
                 key: key.to_owned(),
             },
-            // Both are decoded in one step, and an error of the certificate has a variant of its own.
+            // Both are decoded in one step, and a certificate error has its own variant.
             rustls::Error::InvalidCertificate(why) => {
                 wrong(chain, format!("contains an invalid certificate: {why:?}"))
             }
@@ -141,19 +141,19 @@ impl fmt::Debug for Pair {
     }
 }
 
-/// Authorities that sign the certificates of clients.
+/// CA certificates for verifying client certificates.
 #[derive(Debug)]
 pub struct Authorities {
-    /// Checks certificates of clients.
+    /// Verifies client certificates.
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
-    /// The authorities.
+    /// The CA certificates.
     pub certificates: Vec<Certificate>,
-    /// The contents of the file, for the next start.
+    /// The contents of the file, saved for the next start.
     pub(super) contents: Content,
 }
 
 impl Authorities {
-    /// Reads the authorities. Blocks on the disk.
+    /// Reads the CA certificates. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`] names the file.
@@ -161,7 +161,7 @@ impl Authorities {
         Authorities::decode(read(file)?)
     }
 
-    /// Decodes the contents of the file. The name is for errors.
+    /// Decodes the contents of the file. The file name is used in errors.
     pub(super) fn decode(contents: Content) -> Result<Authorities, TlsError> {
         let (file, pem) = &contents;
         let ders = certificates(file, pem)?;
@@ -232,13 +232,13 @@ fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsErr
     })
 }
 
-/// Returns whether the key is encrypted: in PKCS#8 the name of the section says so, in older formats a header.
+/// Returns whether the key is encrypted. PKCS#8 indicates this in the PEM label, older formats in a header.
 fn is_encrypted(pem: &[u8]) -> bool {
     let has = |text: &[u8]| pem.windows(text.len()).any(|part| part == text);
     has(b"-----BEGIN ENCRYPTED PRIVATE KEY-----") || has(b"Proc-Type: 4,ENCRYPTED")
 }
 
-/// What is wrong with a file that has no `wanted`.
+/// Describes the problem with a file that contains no `wanted`.
 fn missing(found: &[u8], wanted: &str, convert: &str) -> String {
     // DER begins with a sequence, and so does PKCS#12.
     if found.first() == Some(&0x30) {

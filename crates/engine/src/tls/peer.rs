@@ -1,7 +1,7 @@
 //! TLS between nodes.
 //!
-//! A node does not look at the certificate of another one: both prove the cluster token, and over TLS the proof is bound
-//! to the channel ([`Binding`]). Somebody in the middle has two channels, and a proof for neither.
+//! A node does not verify the certificate of another node: both authenticate with the cluster token, and over TLS the
+//! proof is bound to the channel ([`Binding`]). A man in the middle has two channels, and a proof for neither.
 
 use std::io;
 use std::path::PathBuf;
@@ -24,24 +24,24 @@ use tokio_rustls::rustls::{
 use super::pair::Pair;
 use super::reread::Reread;
 
-/// Bytes that only the two ends of a TLS channel know.
+/// TLS channel binding: bytes that only the two ends of the channel know.
 pub type Binding = [u8; 32];
 
-/// RFC 5705 wants a label for each use.
+/// RFC 5705 requires a distinct label for each use.
 const LABEL: &[u8] = b"EXPORTER-rnacos-peer";
 
-/// Exporters of older versions of TLS do not cover the whole handshake.
+/// Exporters of older TLS versions do not cover the entire handshake.
 const VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
-/// Server name that nodes send. Their certificates have other names, or none.
+/// Server name (SNI) that nodes send. Their certificates have other names, or none.
 pub const NAME: &str = "rnacos";
 
-/// How a node calls others, according to the settings.
+/// TLS settings for outgoing peer connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerTls {
-    /// In TLS or not at all. Otherwise a node that does not answer in TLS is called in clear text.
+    /// Whether TLS is required. Otherwise a node that does not respond with TLS is dialled in plaintext.
     pub required: bool,
-    /// Certificate and key in PEM. Nodes of older versions may ask for them.
+    /// Certificate and key in PEM. Nodes of older versions may request them.
     pub certificate: Option<(PathBuf, PathBuf)>,
 }
 
@@ -49,12 +49,12 @@ pub struct PeerTls {
 #[derive(Clone, Debug)]
 pub struct Connector {
     required: bool,
-    /// Presented to nodes that ask for a certificate, which only older versions insist on.
+    /// Presented to nodes that request a certificate, which only older versions require.
     own: Option<Arc<Reread<Pair>>>,
 }
 
 impl Connector {
-    /// For a node. `own` is the certificate of its gRPC port.
+    /// Creates the connector for a node. `own` is the certificate of its gRPC port.
     pub fn of_node(settings: &PeerTls, own: Option<Arc<Reread<Pair>>>) -> Connector {
         Connector {
             required: settings.required,
@@ -62,8 +62,8 @@ impl Connector {
         }
     }
 
-    /// For a command. It may run as a user who cannot read the key, and does not need it to reach nodes of this version.
-    /// Blocks on the disk.
+    /// Creates the connector for a CLI command. The command may run as a user who cannot read the key, and does not
+    /// need it to reach nodes of this version. Blocks on disk I/O.
     pub fn of_command(settings: &PeerTls) -> Connector {
         let own = settings.certificate.clone().and_then(|(certificates, key)| {
             let files = vec![certificates.clone(), key.clone()];
@@ -72,15 +72,15 @@ impl Connector {
         Connector::of_node(settings, own.map(Arc::new))
     }
 
-    /// Whether clear text is not an alternative.
+    /// Whether TLS is required, without a plaintext fallback.
     pub fn is_required(&self) -> bool {
         self.required
     }
 
-    /// TLS on a connection to another node.
+    /// Establishes TLS on a connection to another node.
     ///
     /// # Errors
-    /// The node has no certificate, or refuses that of this node.
+    /// The remote node has no certificate, or rejects the certificate of this node.
     pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, Binding)> {
         let config = config(self.own.as_ref().map(|own| own.get()))?;
         let connector = TlsConnector::from(Arc::new(config));
@@ -94,7 +94,7 @@ impl Connector {
     }
 }
 
-/// The same of the side that was called; `None` for a version of TLS that has none worth the name.
+/// Returns the channel binding on the server side; `None` for a TLS version without a secure one.
 pub fn binding(connection: &rustls::ServerConnection) -> Option<Binding> {
     let is_new = connection.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3);
     let binding = connection.export_keying_material(Binding::default(), LABEL, None);
@@ -120,7 +120,7 @@ fn config(own: Option<Arc<Pair>>) -> io::Result<ClientConfig> {
     Ok(config)
 }
 
-/// Takes any certificate whose owner has the key.
+/// Accepts any certificate whose owner has the key.
 #[derive(Debug)]
 struct TokenDecides(Arc<CryptoProvider>);
 
@@ -166,12 +166,12 @@ impl ServerCertVerifier for TokenDecides {
     }
 }
 
-/// Asks for a certificate as it is asked of clients, but accepts any, or none.
+/// Requests a certificate in the same way as for clients, but accepts any, or none.
 #[derive(Debug)]
 pub(super) struct AnyCertificate(Arc<dyn ClientCertVerifier>);
 
 impl AnyCertificate {
-    /// `clients` checks the certificates of clients.
+    /// `clients` is the verifier for client certificates.
     pub(super) fn of_clients(clients: Arc<dyn ClientCertVerifier>) -> AnyCertificate {
         AnyCertificate(clients)
     }

@@ -1,8 +1,8 @@
-//! Values made from files that may be replaced while the server runs, such as certificates.
+//! Values loaded from files that may be replaced while the server runs, such as certificates.
 //!
-//! All of them follow one rule: when a file changes, the value is made again, and **while the new files are unusable the
-//! previous value stays in use everywhere**. Nothing else reads these files, so no part of the server can be broken by a
-//! file that the others ignore.
+//! All of them follow one rule: when a file changes, the value is reloaded, and **while the new files are invalid the
+//! previous value stays in use everywhere**. Nothing else reads these files, so no part of the server can be broken by
+//! a file that the others ignore.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -18,32 +18,32 @@ use crate::platform::{FileStamp, Hangups};
 /// Interval at which the files are checked for changes.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// Files that belong together may be replaced one after the other. So new files that are unusable are read once more
-/// after this time, before anything is logged.
+/// Related files may be replaced one after the other. New files that are invalid are therefore read again after this
+/// delay, before anything is logged.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Interval at which it is logged that the files are still unusable.
+/// Number of checks between log messages that report that the files are still invalid.
 const REPEAT_EVERY: u32 = 24 * 3_600 / CHECK_EVERY.as_secs() as u32;
 
-/// Makes the value from the files. The error says what is wrong with which file.
+/// Loads the value from the files. The error says what is wrong with which file.
 type Read<T> = dyn Fn() -> Result<T, String> + Send + Sync;
 
-/// A value made from files, see the module documentation.
+/// A value that is reloaded when its files change; see the module documentation.
 pub struct Reread<T> {
     files: Vec<PathBuf>,
     read: Box<Read<T>>,
     current: ArcSwap<T>,
-    /// State of the files before they were read first.
+    /// State of the files before they were first read.
     stamps: Vec<Option<FileStamp>>,
-    /// What is wrong with the present files, if they are unusable.
+    /// The error in the current files, if they are invalid.
     failure: Mutex<Option<String>>,
 }
 
 impl<T: Send + Sync + 'static> Reread<T> {
-    /// Makes the value for the first time. Blocks on the disk.
+    /// Loads the initial value. Blocks on disk I/O.
     ///
     /// # Errors
-    /// The files are unusable.
+    /// The files are invalid.
     pub fn load<E: fmt::Display>(
         files: Vec<PathBuf>,
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
@@ -51,10 +51,10 @@ impl<T: Send + Sync + 'static> Reread<T> {
         Reread::load_or(files, read, |_| None)
     }
 
-    /// Like [`Reread::load`]. If the files are unusable, `earlier` can supply a value that was made before.
+    /// Like [`Reread::load`]. If the files are invalid, `earlier` can supply a previously loaded value.
     ///
     /// # Errors
-    /// The files are unusable, and there is no earlier value.
+    /// The files are invalid, and there is no earlier value.
     pub fn load_or<E: fmt::Display>(
         files: Vec<PathBuf>,
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
@@ -82,21 +82,21 @@ impl<T: Send + Sync + 'static> Reread<T> {
         self.current.load_full()
     }
 
-    /// The files from which it is made.
+    /// The files from which the value is loaded.
     pub fn files(&self) -> &[PathBuf] {
         &self.files
     }
 
-    /// Reason why the present files are not used; `None` if they are.
+    /// Reason why the current files are not used; `None` if they are.
     pub fn failure(&self) -> Option<String> {
         let failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
         failure.clone()
     }
 
-    /// Reads the files again. Blocks on the disk.
+    /// Reloads the files. Blocks on disk I/O.
     ///
     /// # Errors
-    /// The files are unusable, and the previous value remains in use.
+    /// The files are invalid, and the previous value remains in use.
     pub fn reload(&self) -> Result<(), String> {
         let result = (self.read)().map(|value| self.current.store(Arc::new(value)));
         let mut failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
@@ -104,7 +104,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
         result
     }
 
-    /// Reads the files again when they change, when the process gets SIGHUP, and repeatedly while they are unusable.
+    /// Reloads the files when they change, when the process receives SIGHUP, and repeatedly while they are invalid.
     /// `name` describes the value in the log. `on_new` is called after each new value, and may block. Never returns.
     ///
     /// # Cancel safety
@@ -190,7 +190,7 @@ mod tests {
 
     use super::*;
 
-    /// A file with a number.
+    /// Loads a file that contains a number.
     fn number(file: &Path) -> Arc<Reread<u32>> {
         let path = file.to_owned();
         let read = move || {

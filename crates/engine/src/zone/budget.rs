@@ -1,26 +1,27 @@
-//! What an address may use over UDP: bytes of large answers, and questions while the node is under pressure.
+//! Per-address UDP rate limits: bytes of large responses, and queries while the node is overloaded.
 //!
-//! Anybody can send a question in the name of another address, and so direct the answer at it. This is only worth the
-//! effort if answers are much larger than questions. An answer may therefore have three times the size of its question, as
-//! in QUIC (RFC 9000, 8). Each address has a budget for the bytes beyond that.
+//! An attacker can send a query with a spoofed source address, and so direct the response at that address. This
+//! amplification is only useful if responses are much larger than queries. A response may therefore be three times the
+//! size of its query, as in QUIC (RFC 9000, 8). Each address has a budget for the bytes above that.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 
-/// An answer of at most this many times the size of its question is always sent.
+/// A response of at most this many times the size of its query is always sent.
 pub const FREE_FACTOR: usize = 3;
-/// The bytes beyond that size.
+/// Rate limit for the response bytes above the free size.
 const BYTES: Rate = Rate {
     per_second: 32_000,
     at_once: 64_000,
 };
-/// Questions under pressure. One address is often the resolver of a whole site, so only a rate that itself loads the node is
-/// limited. This one takes a few percent of a processor.
+/// Rate limit for queries under overload. One address is often the resolver of an entire site, so only a rate that
+/// itself loads the node is limited. This rate takes a few percent of a CPU.
 const QUESTIONS: Rate = Rate {
     per_second: 2_000,
     at_once: 2_000,
 };
-/// Number of budgets of each kind. Addresses share them by a secret hash, so that forged addresses take no memory.
+/// Number of budgets of each kind. Addresses are mapped to them by a secret hash, so that spoofed addresses take no
+/// memory.
 const BUDGETS: usize = 4_096;
 
 /// The budgets of all addresses.
@@ -31,12 +32,12 @@ pub struct Budgets {
 }
 
 impl Budgets {
-    /// Returns whether a node under pressure answers this question, and charges it if so.
+    /// Returns whether an overloaded node answers this query, and charges it if so.
     pub fn admit_under_pressure(&mut self, now_ms: u64, asker: IpAddr) -> bool {
         self.questions.take(QUESTIONS, now_ms, asker, 1)
     }
 
-    /// Returns whether an answer may be sent, and charges it if so.
+    /// Returns whether a response may be sent, and charges it if so.
     pub(super) fn spend(
         &mut self,
         now_ms: u64,
@@ -52,7 +53,7 @@ impl Budgets {
 #[derive(Clone, Copy, Debug)]
 struct Rate {
     per_second: u64,
-    /// Size of a full budget.
+    /// Burst size: the capacity of a full bucket.
     at_once: u64,
 }
 
@@ -60,7 +61,7 @@ struct Rate {
 #[derive(Debug)]
 struct Buckets {
     hashing: RandomState,
-    /// For each, the time at which it is full again, counted in the tokens that accrue since time 0.
+    /// For each bucket, the time at which it is full again, measured in the tokens accrued since time 0.
     full_at: Box<[u64]>,
 }
 
@@ -75,7 +76,7 @@ impl Default for Buckets {
 
 impl Buckets {
     fn take(&mut self, rate: Rate, now_ms: u64, asker: IpAddr, tokens: u64) -> bool {
-        // A single machine may receive for a whole /64 network.
+        // A single machine may receive traffic for an entire /64 network.
         let asker = match asker.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
             address => address,

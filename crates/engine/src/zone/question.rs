@@ -1,4 +1,4 @@
-//! Reads a question.
+//! Parses a DNS query.
 
 use hickory_proto::op::{Header, MessageType, Metadata, Query};
 use hickory_proto::rr::{Name, RecordType};
@@ -6,7 +6,7 @@ use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 
 use super::QUESTION_BYTES_MAX;
 
-/// The flag with which an asker accepts records of DNSSEC. Answers repeat it (RFC 3225, 3).
+/// The flag with which a client accepts DNSSEC records. Responses echo it (RFC 3225, 3).
 const DNSSEC_OK: u16 = 0x8000;
 
 /// A well-formed message with one question.
@@ -17,19 +17,19 @@ pub(super) struct Question {
     pub(super) edns: Option<Edns>,
 }
 
-/// What an OPT record says (RFC 6891, 6.1.3).
+/// The fields of an OPT record (RFC 6891, 6.1.3).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edns {
-    /// Size of the largest answer over UDP that the asker accepts.
+    /// Size of the largest UDP response that the client accepts.
     pub(super) bytes_max: u16,
     pub(super) version: u8,
-    /// The flags that the answer repeats.
+    /// The flags that the response echoes.
     pub(super) flags: u16,
 }
 
 impl Question {
-    /// `None` if the message is malformed or too large, or if it is an answer: two servers must not answer each other for
-    /// ever.
+    /// Returns `None` if the message is malformed or too large, or if it is a response: two servers must not respond to
+    /// each other forever.
     pub(super) fn read(message: &[u8]) -> Option<Question> {
         if message.len() > QUESTION_BYTES_MAX {
             return None;
@@ -61,10 +61,11 @@ impl Question {
     }
 }
 
-/// Skips a record, and returns what it says if it is an OPT record. No answer depends on the data of any record. The
+/// Skips a record, and returns its fields if it is an OPT record. No response depends on the data of any record. The
 /// library's parsers for them would allocate, and write to the log for each malformed option.
 fn read_record(decoder: &mut BinDecoder<'_>) -> Option<Option<Edns>> {
-    // Nearly all records of questions are OPT records, whose name is one byte. The library would make a large value of it.
+    // Nearly all records in queries are OPT records, whose name is one byte. The library would build a large value from
+    // it.
     let is_root = match decoder.peek().map(|length| length.unverified()) {
         Some(0) => decoder.pop().is_ok(),
         _ => Name::read(decoder).ok()?.is_root(),

@@ -1,4 +1,4 @@
-//! Writes an answer (RFC 1035, 4.1): the question as it was asked, then records in the order of their sections.
+//! Writes a DNS response (RFC 1035, 4.1): the question as it was received, then records in the order of their sections.
 
 use std::net::IpAddr;
 
@@ -17,14 +17,15 @@ const HEADER_BYTES: usize = 12;
 pub(super) const RECORD_BYTES: usize = 12;
 /// Size of an OPT record without options.
 const OPT_BYTES: usize = 11;
-/// A pointer reaches the names that begin below this offset.
+/// A compression pointer can only refer to names that begin below this offset.
 pub(super) const POINTER_END: usize = 0x4000;
-/// Time for which resolvers may remember that a name or a record does not exist, seconds (RFC 2308, 5).
+/// How long resolvers may cache that a name or a record does not exist, in seconds (RFC 2308, 5).
 const NEGATIVE_TTL_S: u32 = 1;
-/// Serial, refresh, retry and expire of the SOA record. Only servers that copy a zone read them, and none can copy this one.
+/// Serial, refresh, retry and expire of the SOA record. Only secondary servers read them, and this zone cannot be
+/// transferred.
 const SOA_TIMES: [u32; 4] = [1, 3_600, 600, 86_400];
 
-/// An answer while it is written.
+/// A response that is being written.
 pub(super) struct Reply<'a> {
     bytes: &'a mut Vec<u8>,
     header: Header,
@@ -37,7 +38,7 @@ pub(super) struct Reply<'a> {
 }
 
 impl<'a> Reply<'a> {
-    /// Repeats the question in its own case, which resolvers vary in order to recognize forged answers.
+    /// Echoes the question with its original case, which resolvers randomize in order to detect spoofed responses.
     pub(super) fn begin(question: &Question, bytes_max: u16, bytes: &'a mut Vec<u8>) -> Reply<'a> {
         let query = &question.query;
         bytes.resize(HEADER_BYTES, 0);
@@ -60,13 +61,13 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// Returns whether the question is in the zone. If so, `name` becomes the part before the zone, in lower case. A byte that
-    /// no name of a service contains, such as a dot within a label, becomes `?`.
+    /// Returns whether the question is in the zone. If so, `name` becomes the part before the zone, in lower case. A
+    /// byte that no service name contains, such as a dot within a label, becomes `?`.
     pub(super) fn enter(&mut self, zone: &[u8], name: &mut String) -> bool {
         name.clear();
         let name_end = self.records_at - 4;
         let mut rest = self.bytes.get(HEADER_BYTES..name_end).unwrap_or_default();
-        // The length of a label is below the code of any letter, so it is compared exactly.
+        // A label's length byte is below the code of any letter, so it is compared exactly.
         while !rest.eq_ignore_ascii_case(zone) {
             let split = rest.split_first();
             let Some((label, after)) =
@@ -92,12 +93,12 @@ impl<'a> Reply<'a> {
         self.bytes.len()
     }
 
-    /// Size that the message has if it is finished now.
+    /// Size of the message if it were finished now.
     pub(super) fn size_bytes(&self) -> usize {
         self.bytes.len() + self.edns.map_or(0, |_| OPT_BYTES)
     }
 
-    /// Space that is left for records.
+    /// Remaining space for records.
     pub(super) fn room_bytes(&self) -> usize {
         self.bytes_max.saturating_sub(self.size_bytes())
     }
@@ -142,7 +143,8 @@ impl<'a> Reply<'a> {
         self.soa();
     }
 
-    /// Writes the address of a target into the additional section. Its name is a pointer to `name_at`, or is spelled out.
+    /// Writes the address of a target into the additional section. Its name is a pointer to `name_at`, or is written
+    /// uncompressed.
     pub(super) fn add_address(&mut self, name_at: Option<usize>, address: IpAddr, ttl_s: u32) {
         self.header.counts.additionals += 1;
         if name_at.is_none() {
@@ -152,7 +154,7 @@ impl<'a> Reply<'a> {
         self.address(address, ttl_s);
     }
 
-    /// Says that the name, or a record of this kind, does not exist.
+    /// Writes a negative response: the name, or a record of this type, does not exist.
     pub(super) fn deny(&mut self, code: ResponseCode) -> Outcome {
         self.header.metadata.response_code = code;
         self.header.counts.authorities += 1;
@@ -163,7 +165,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// Says nothing about the name.
+    /// Writes an error response that makes no statement about the name.
     pub(super) fn refuse(&mut self, code: ResponseCode) -> Outcome {
         self.header.metadata.response_code = code;
         self.header.metadata.authoritative = false;
@@ -173,12 +175,12 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// Tells the asker to repeat the question over TCP.
+    /// Sets the truncation flag, so that the client retries over TCP.
     pub(super) fn mark_truncated(&mut self) {
         self.header.metadata.truncation = true;
     }
 
-    /// Leaves only the question, and the truncation mark.
+    /// Removes all records, leaving only the question and the truncation flag.
     pub(super) fn drop_records(&mut self) {
         self.bytes.truncate(self.records_at);
         let counts = &mut self.header.counts;
@@ -222,7 +224,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// An A or AAAA record after its name.
+    /// Writes an A or AAAA record after its name.
     fn address(&mut self, address: IpAddr, ttl_s: u32) {
         match address {
             IpAddr::V4(address) => {
@@ -236,7 +238,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// What stands between the name and the data of a record.
+    /// Writes the fields between the name and the data of a record.
     fn fields(&mut self, kind: RecordType, ttl_s: u32, data_bytes: usize) {
         self.bytes.extend(u16::from(kind).to_be_bytes());
         self.bytes.extend(u16::from(DNSClass::IN).to_be_bytes());
@@ -265,7 +267,7 @@ impl<'a> Reply<'a> {
     }
 }
 
-/// Size of the name of a host without compression.
+/// Uncompressed size of a host name.
 pub(super) fn host_bytes(zone: &Zone, host: &Host) -> usize {
     match host {
         Host::Address(address) => address_labels_bytes(*address) + zone.name.len(),
@@ -273,7 +275,7 @@ pub(super) fn host_bytes(zone: &Zone, host: &Host) -> usize {
     }
 }
 
-/// Size of the two labels that stand before the zone in the name of an address.
+/// Size of the two labels that precede the zone in the name of an address.
 pub(super) fn address_labels_bytes(address: IpAddr) -> usize {
     let digits = |number: u8| number.checked_ilog10().unwrap_or(0) as usize + 1;
     let label = match address {
@@ -283,7 +285,7 @@ pub(super) fn address_labels_bytes(address: IpAddr) -> usize {
     1 + label + 1 + dns::ADDRESSES.len()
 }
 
-/// Writes a whole name without compression.
+/// Writes a complete name without compression.
 pub(super) fn push_name<'l>(bytes: &mut Vec<u8>, labels: impl Iterator<Item = &'l [u8]>) {
     labels.for_each(|label| push_label(bytes, label));
     bytes.push(0);

@@ -1,7 +1,7 @@
-//! Chooses the SRV records that fit into an answer, each with the address of its target.
+//! Selects the SRV records that fit into a response, each with the address of its target.
 //!
-//! HAProxy takes a missing record for a dead server, also in a truncated answer. So the choice depends only on the asker,
-//! and the records are shuffled after it.
+//! HAProxy treats a missing record as a dead server, even in a truncated response. The selection therefore depends only
+//! on the client, and the records are shuffled afterwards.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use super::Zone;
 use super::reply::{POINTER_END, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
 use domain::naming::{Host, Target, part_for};
 
-/// Memory that is reused for each answer. The size of a message limits it.
+/// Buffers that are reused for each response. They are bounded by the message size.
 #[derive(Debug, Default)]
 pub(super) struct Scratch {
     chosen: Vec<Chosen>,
@@ -24,14 +24,14 @@ pub(super) struct Scratch {
 struct Chosen {
     /// Position among the targets.
     place: usize,
-    /// The address that this record brings into the additional section.
+    /// The address that this record adds to the additional section.
     address: Option<IpAddr>,
-    /// Offset of its target once it is written, if a pointer is sure to reach it.
+    /// Offset of the record's target once it is written, if it is certain to be within pointer range.
     target_at: Option<usize>,
 }
 
 impl Scratch {
-    /// Writes as many records as fit. Returns whether these are all.
+    /// Writes as many records as fit. Returns whether all were written.
     pub(super) fn write(
         &mut self,
         zone: &Zone,
@@ -40,7 +40,7 @@ impl Scratch {
         reply: &mut Reply<'_>,
     ) -> bool {
         let near = self.choose(zone, targets, asker, reply);
-        // The records that pointers reach stay in front. Otherwise the size of the message would depend on the order.
+        // The records within pointer range stay in front. Otherwise the size of the message would depend on the order.
         let (front, back) = self.chosen.split_at_mut(near);
         front.shuffle(&mut rand::rng());
         back.shuffle(&mut rand::rng());
@@ -58,7 +58,7 @@ impl Scratch {
         self.chosen.len() == targets.len()
     }
 
-    /// Fills `chosen`. Returns the number of records at its beginning that end within the reach of pointers.
+    /// Fills `chosen`. Returns the number of leading records that end within pointer range.
     fn choose(&mut self, zone: &Zone, targets: &[Target], asker: IpAddr, reply: &Reply<'_>) -> usize {
         self.chosen.clear();
         self.addresses.clear();

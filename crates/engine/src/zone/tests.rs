@@ -1,4 +1,5 @@
-//! Tests of the answers. `hickory-proto` writes the questions and reads the answers, so it checks what `reply` writes.
+//! Tests of the DNS responses. `hickory-proto` writes the queries and parses the responses, so it validates what
+//! `reply` writes.
 
 #![expect(
     clippy::unwrap_used,
@@ -73,7 +74,7 @@ impl Site {
         self.send(&question.to_vec().unwrap(), ASKER, is_udp).unwrap()
     }
 
-    /// The code, and all records with their sections.
+    /// Formats the response code, and all records with their sections.
     fn text(&mut self, name: &str, kind: RecordType) -> String {
         let answer = self.ask(&question(name, kind, None), true);
         let lines = |records: &[Record]| {
@@ -295,7 +296,7 @@ fn check_additional(answer: &Message, seed: u64) {
     assert_eq!(named, targets, "seed {seed}");
 }
 
-/// Services of random sizes, asked with random sizes; then the same questions with random damage.
+/// Services of random sizes, queried with random size limits; then the same queries with random corruption.
 #[test]
 fn any_answer_fits_and_repeats_its_question() {
     for seed in 0..100 {

@@ -1,11 +1,11 @@
-//! What the directory has said of names and passwords, for a while.
+//! Cache of LDAP authentication results.
 //!
-//! | answer | counts |
+//! | credentials | cached |
 //! |---|---|
-//! | right | for 5 minutes; while the directory does not answer, for 12 hours |
-//! | wrong | for 5 minutes. So a fleet with an old password does not lock the account in the directory |
+//! | valid | for 5 minutes; for 12 hours while the directory is unresponsive |
+//! | invalid | for 5 minutes, so that a fleet with an old password does not lock the account in the directory |
 //!
-//! Neither names nor passwords are kept, only keyed hashes of them.
+//! Neither names nor passwords are stored, only keyed hashes of them.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -14,28 +14,28 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use tokio::time::Instant;
 
-/// Time for which an answer replaces a query.
+/// Time for which a cached result replaces a query.
 const FRESH: Duration = Duration::from_mins(5);
 
-/// Time for which a right answer counts while the directory does not answer.
+/// Time for which valid credentials are accepted while the directory is unresponsive.
 const KEPT: Duration = Duration::from_hours(12);
 
-/// Maximum number of answers of each kind. Beyond it the oldest is forgotten.
+/// Maximum number of results of each kind. Beyond it the oldest is evicted.
 const ANSWERS_MAX: usize = 10_000;
 
-/// Keyed hash of a name, or an id, and a password.
+/// Keyed hash of a name or ID, and a password.
 pub(super) type CacheKey = [u8; 32];
 
-/// The answers.
+/// The cached results.
 pub(super) struct Cache {
     /// Random key of this process. Without it, the hashes are useless for guessing passwords.
     secret: [u8; 32],
-    /// By name and password.
+    /// Valid credentials, by name and password.
     right: HashMap<CacheKey, Right>,
-    /// The newest right password of each account, by the id of the account: an id and a password. An older one counts no
-    /// more, whatever name it was used with.
+    /// Hash of the account ID and the latest valid password, by account ID. An older password is no longer accepted,
+    /// regardless of the name it was used with.
     newest: HashMap<Box<str>, CacheKey>,
-    /// When they were refused, by name and password.
+    /// Rejection times of invalid credentials, by name and password.
     wrong: HashMap<CacheKey, Instant>,
 }
 
@@ -44,14 +44,14 @@ struct Right {
     at: Instant,
 }
 
-/// What is known of a name and a password.
+/// The cached result for a name and a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Cached {
-    /// They belong to the account with this id.
+    /// The credentials are valid for the account with this ID.
     Right(Box<str>),
-    /// They did, longer than [`FRESH`] ago.
+    /// The credentials were valid, but more than [`FRESH`] ago.
     Old(Box<str>),
-    /// They belong to no account.
+    /// The credentials are invalid.
     Wrong,
 }
 
@@ -124,7 +124,7 @@ impl Cache {
         self.right.remove(&key);
     }
 
-    /// A keyed hash of a name, or an id, and a password.
+    /// Computes the keyed hash of a name or ID, and a password.
     pub(super) fn key_of(&self, text: &str, password: &str) -> CacheKey {
         let mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
         // No name contains a zero byte.
@@ -133,7 +133,7 @@ impl Cache {
     }
 }
 
-/// Makes room for one more, if there is none.
+/// Evicts the oldest entry if the map is full.
 fn forget_oldest<V>(answers: &mut HashMap<CacheKey, V>, at: impl Fn(&V) -> Instant) {
     if answers.len() < ANSWERS_MAX {
         return;

@@ -11,20 +11,20 @@ use client::http::{Tls, open_socket};
 use engine::error::with_causes;
 use engine::settings::LdapUrl;
 
-/// Time limit for a connection to one server of the directory, TLS included.
+/// Timeout for connecting to one LDAP server, including the TLS handshake.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Attributes with the lasting id of an entry. The second one is that of Active Directory.
+/// Attributes with the stable ID of an entry. Active Directory uses the second one.
 pub(super) const ENTRY_UUID: &str = "entryUUID";
 pub(super) const OBJECT_GUID: &str = "objectGUID";
 
-/// Stands for no attributes in a search.
+/// Requests no attributes in a search.
 pub(super) const NO_ATTRIBUTES: &str = "1.1";
 
-/// Codes of LDAP for a base of a search that is on another server, is missing, is not a DN, or may not be read.
+/// LDAP result codes for a search base that is on another server, is missing, is not a DN, or is not readable.
 pub(super) const NO_ENTRY: [u32; 4] = [10, 32, 34, 50];
 
-/// The error says why the server gives no answer.
+/// The error describes why the server did not respond.
 pub(super) type Outcome<T> = Result<T, String>;
 
 /// An open connection.
@@ -41,7 +41,7 @@ impl Connection {
         let host = url.host.trim_matches(['[', ']']);
         let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
         match (tls, host.parse::<Ipv6Addr>()) {
-            // The library would take the brackets for a part of the server's name. It does not connect to this host.
+            // The library would treat the brackets as part of the server name. It does not connect to this host.
             (Some(tls), Ok(address)) => {
                 "0.0.0.0".clone_into(&mut named.host);
                 settings = settings.set_config(tls.config_for(IpAddr::V6(address)));
@@ -61,7 +61,7 @@ impl Connection {
         let (connection, ldap) =
             connected.map_err(|_| format!("connection timed out after {} s", CONNECT_WITHIN.as_secs()))??;
         let driver = tokio::task::spawn(async move {
-            // Its error is also that of the query under way.
+            // The error is also reported by the query in progress.
             let _ended = connection.drive().await;
         });
         Ok(Connection {
@@ -81,7 +81,8 @@ impl Connection {
         }
     }
 
-    /// True if the server says that there is no such entry. It may say the same of one that must not be read.
+    /// True if the server reports that there is no such entry. It may report the same for an entry that is not
+    /// readable.
     pub(super) async fn lacks(&mut self, dn: &str) -> Outcome<bool> {
         let search = self
             .ldap
@@ -91,7 +92,7 @@ impl Connection {
 }
 
 impl Entry {
-    /// The values of an attribute that are text. Servers may write its name in other letters.
+    /// The string values of an attribute. The name is matched ignoring case, which varies between servers.
     pub(super) fn texts(&self, name: &str) -> Vec<String> {
         let found = self
             .0
@@ -101,12 +102,12 @@ impl Entry {
         found.map(|(_, values)| values.clone()).unwrap_or_default()
     }
 
-    /// The lasting id.
+    /// The stable ID of the entry.
     pub(super) fn id(&self) -> Option<String> {
         self.id_in(ENTRY_UUID).or_else(|| self.id_in(OBJECT_GUID))
     }
 
-    /// A lasting id. Those of Active Directory are bytes, which may be text by chance.
+    /// Reads a stable ID from an attribute. Active Directory IDs are binary, but may happen to be valid text.
     pub(super) fn id_in(&self, name: &str) -> Option<String> {
         let text = self.texts(name).into_iter().next();
         if name == ENTRY_UUID {
@@ -123,10 +124,10 @@ impl Entry {
     }
 }
 
-/// An error of the library, without any password.
+/// Formats a library error without exposing any password.
 pub(super) fn said(error: LdapError) -> String {
     match error {
-        // Its text would contain the request, and thus the password.
+        // The error message would contain the request, and thus the password.
         LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
             "the server closed the connection".to_owned()
         }
@@ -134,7 +135,7 @@ pub(super) fn said(error: LdapError) -> String {
     }
 }
 
-/// A code and a text of the directory, in one line.
+/// Formats an LDAP result code and message as one line.
 pub(super) fn refusal(result: &LdapResult) -> String {
     let text: String = result
         .text

@@ -1,4 +1,4 @@
-//! Distinguished names (RFC 4514) in a form in which equal ones are the same.
+//! Distinguished names (RFC 4514), normalised for comparison.
 //!
 //! Directories write one name in several ways: `CN=Ops, DC=a` is `cn=ops,dc=a`, and `\2C` is `\,`.
 
@@ -6,11 +6,11 @@
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Dn(Vec<Vec<Pair>>);
 
-/// Attribute and value of a part, in small letters.
+/// Attribute and value of a name component, in lower case.
 type Pair = (String, String);
 
 impl Dn {
-    /// Reads a name. `None` if the text is not one.
+    /// Parses a distinguished name. `None` if it is invalid.
     pub(super) fn parse(text: &str) -> Option<Dn> {
         let parts = split(text, ',').into_iter().map(|part| {
             let pairs = split(part, '+').into_iter().map(pair);
@@ -28,7 +28,7 @@ impl Dn {
         Dn(parts)
     }
 
-    /// True if this is that entry, or is anywhere below it.
+    /// True if this is `base` or one of its descendants.
     pub(super) fn is_within(&self, base: &Dn) -> bool {
         self.0.ends_with(&base.0)
     }
@@ -47,7 +47,7 @@ pub(super) fn domain_of(text: &str) -> Option<String> {
     (count > 0).then(|| domain.join(","))
 }
 
-/// Splits a text at a sign that is not escaped.
+/// Splits a string at each unescaped occurrence of a character.
 fn split(text: &str, at: char) -> Vec<&str> {
     let (mut parts, mut begin, mut is_escaped) = (Vec::new(), 0, false);
     for (place, sign) in text.char_indices() {
@@ -70,7 +70,7 @@ fn pair(text: &str) -> Option<Pair> {
     (!kind.is_empty()).then(|| (kind, folded(&unescaped(value.trim_start()))))
 }
 
-/// The value without escapes. Spaces at its end count only if they are escaped.
+/// Unescapes a value. Trailing spaces are kept only if they are escaped.
 fn unescaped(text: &str) -> String {
     let (mut bytes, mut kept) = (Vec::new(), 0);
     let mut rest = text.as_bytes();
@@ -98,7 +98,7 @@ fn unescaped(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Small letters, and one space in place of several, as directories compare names.
+/// Converts to lower case and collapses spaces, as directories do when comparing names.
 fn folded(text: &str) -> String {
     let words: Vec<_> = text.split(' ').filter(|word| !word.is_empty()).collect();
     words.join(" ").to_lowercase()

@@ -1,9 +1,9 @@
-//! Finds out to which of the groups that the settings name an entry belongs, also through other groups.
+//! Determines which of the configured groups an entry belongs to, including through nested groups.
 //!
-//! | directory | how |
+//! | directory | method |
 //! |---|---|
-//! | with a group filter | searches the groups that have the entry as a member, then those that have these |
-//! | Active Directory | asks whether the entry is in the named groups. Asking for all its groups takes a large domain very long |
+//! | with a group filter | searches for the groups that have the entry as a member, then for their parent groups |
+//! | Active Directory | checks membership in the configured groups only, because listing all groups is very slow in a large domain |
 //! | others | reads `memberOf` of the entry, then that of its groups |
 
 use std::collections::{HashMap, HashSet};
@@ -19,25 +19,25 @@ use engine::settings;
 
 pub(super) const MEMBER_OF: &str = "memberOf";
 
-/// Maximum number of steps from a group to the groups that it belongs to.
+/// Maximum depth of nested groups.
 const LEVELS_MAX: usize = 5;
 
-/// Maximum number of groups of a user that are looked at.
+/// Maximum number of groups examined per user.
 const GROUPS_MAX: usize = 1_000;
 
-/// Number of groups that are asked for with one filter.
+/// Number of groups queried with one filter.
 const GROUPS_AT_ONCE: usize = 50;
 
-/// Entries on a page of a long answer. Active Directory gives no more than 1,000.
+/// Page size of paged searches. Active Directory returns at most 1,000 entries per page.
 const PAGE: i32 = 500;
 
-/// Rule of Active Directory that follows groups of groups.
+/// The Active Directory matching rule that follows nested groups.
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
-/// The groups that the settings name.
+/// The groups configured in the settings.
 #[derive(Debug)]
 pub(super) struct Groups {
-    /// By their text in the settings.
+    /// The groups, keyed by their configured name.
     named: HashMap<Box<str>, Group>,
     base: Option<String>,
     filter: Option<String>,
@@ -47,9 +47,9 @@ pub(super) struct Groups {
 #[derive(Debug)]
 struct Group {
     dn: Dn,
-    /// The DN as it is sent.
+    /// The DN as sent to the server.
     text: String,
-    /// Whether a search below the base of groups misses it.
+    /// Whether the group is outside the group search base.
     is_outside: bool,
 }
 
@@ -80,7 +80,7 @@ impl Groups {
         })
     }
 
-    /// Those to which the entry belongs, by their text in the settings.
+    /// The configured names of the groups that the entry belongs to.
     pub(super) async fn of(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<&str>> {
         if self.named.is_empty() {
             return Ok(HashSet::new());
@@ -91,7 +91,7 @@ impl Groups {
             Some(filter) => self.walk(connection, entry, Some((base, filter))).await?,
             None if !is_active_directory => self.walk(connection, entry, None).await?,
             None if shows_groups(entry) => self.in_chain(connection, entry).await?,
-            // The entry has no groups, or the account of this server may only read the members of groups.
+            // The entry has no groups, or the service account may only read the members of groups.
             None => {
                 let domain = domain_of(&entry.0.dn);
                 let search = (domain.as_deref().unwrap_or(base), "(member=%s)");
@@ -106,7 +106,7 @@ impl Groups {
         Ok(found)
     }
 
-    /// Asks Active Directory for many groups at once, and halves each set in which the entry has one.
+    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the entry.
     async fn in_chain(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<Dn>> {
         let mut known = HashSet::new();
         add(&mut known, entry.texts(MEMBER_OF));
@@ -131,7 +131,7 @@ impl Groups {
         Ok(known)
     }
 
-    /// Goes from the entry to its groups, and from these to theirs: by a search with this base and filter, or by `memberOf`.
+    /// Walks from the entry to its groups and their parents, by a search with this base and filter, or by `memberOf`.
     async fn walk(
         &self,
         connection: &mut Connection,
@@ -159,7 +159,7 @@ impl Groups {
         Ok(known)
     }
 
-    /// The groups of which one of these entries is a member: those below the base, and named ones elsewhere.
+    /// The groups that have one of these entries as a member: those below the base, and configured ones elsewhere.
     async fn containing(
         &self,
         connection: &mut Connection,
@@ -183,7 +183,7 @@ impl Groups {
         Ok(groups)
     }
 
-    /// Warns once if the base of groups does not exist. Nothing else would tell why nobody has a role.
+    /// Warns once if the group search base does not exist. Nothing else would explain why no user has a role.
     async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
@@ -212,7 +212,7 @@ fn shows_groups(entry: &Entry) -> bool {
         .any(|(name, values)| is_member_of(name) && !values.is_empty())
 }
 
-/// The names of all entries that match, of any number.
+/// The DNs of all matching entries, however many there are.
 async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
     let attributes = vec![NO_ATTRIBUTES];
     let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> =
@@ -230,7 +230,7 @@ async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome
     let result = found.finish().await;
     match result.rc {
         0 | 10 | 32 | 34 => Ok(names),
-        // A limit of the directory. Roles of further groups are missing, so the log must say why.
+        // A server limit was reached. The roles of the remaining groups are missing, so the reason must be logged.
         3 | 4 | 11 => {
             tracing::warn!(
                 "LDAP server returned an incomplete group list (count: {}; {})",
@@ -243,7 +243,7 @@ async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome
     }
 }
 
-/// The groups that these groups belong to, from their attribute.
+/// The parent groups of these groups, read from their `memberOf` attribute.
 async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<String>> {
     let mut parents = Vec::new();
     for group in groups {
@@ -253,7 +253,7 @@ async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<
         let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
         match result.rc {
             0 => {}
-            // The group was deleted a moment ago, is on another server, or may not be read.
+            // The group was just deleted, is on another server, or is not readable.
             code if NO_ENTRY.contains(&code) => continue,
             _ => return Err(refusal(&result)),
         }

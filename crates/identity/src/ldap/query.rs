@@ -1,10 +1,10 @@
-//! Asks the directory.
+//! The LDAP queries of a login.
 //!
-//! 1. Bind with the account of this server, and find the entry of the user. Exactly one must match.
+//! 1. Bind with the service account, and find the entry of the user. Exactly one must match.
 //! 2. Bind as this entry with the password.
-//! 3. Bind with the account again, and read the groups.
+//! 3. Bind with the service account again, and read the groups.
 //!
-//! Without an account of its own, the server makes the name of the entry, binds as the user, and reads as the user.
+//! Without a service account, the server builds the DN of the entry, and binds and reads as the user.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -25,62 +25,62 @@ use domain::access::{Account, CompanyLogin, CompanyUser, LDAP};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
-/// Maximum number of queries at the same time. Directories serve whole companies.
+/// Maximum number of concurrent queries. A directory is shared by an entire organisation.
 const QUERIES_MAX: usize = 16;
 
-/// Codes of LDAP for a server that cannot answer now, or not over this connection.
+/// LDAP result codes for a server that cannot respond now, or not over this connection.
 const NOT_NOW: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
-/// Those of them that one entry can cause, for example if another service checks its password.
+/// The subset of these codes that a single entry can cause, for example if another service checks its password.
 const OF_ONE_ENTRY: [u32; 2] = [1, 80];
 
-/// Codes of LDAP for more entries than were asked for, and for a value that the attribute cannot have.
+/// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
 const TOO_MANY: u32 = 4;
 const INVALID_VALUE: u32 = 21;
 
-/// How Active Directory says that an account is disabled or has expired, and how 389 Directory Server says the first.
+/// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
 const DISABLED: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
 
-/// What the directory says of a name and a password.
+/// The directory's result for a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DirectoryAnswer {
-    /// They belong to this account.
+    /// The credentials are valid for this account.
     Proven(CompanyLogin),
-    /// They belong to no account.
+    /// The credentials are invalid.
     Refused,
-    /// The account that had this name is gone or disabled.
+    /// The account that had this name is deleted or disabled.
     Gone,
 }
 
-/// Why there is no answer.
+/// Reason why a query has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum NoAnswer {
-    /// Too many queries are under way.
+    /// Too many queries are in progress.
     Busy,
-    /// The directory does not answer, or not as it must.
+    /// The directory is unresponsive, or its response is invalid.
     Silent(String),
-    /// It has failed at the entry of this user, and may work for others.
+    /// The query failed for this user's entry, and may succeed for others.
     ForThisUser(String),
 }
 
-/// The directory.
+/// Client for the LDAP directory.
 #[derive(Debug)]
 pub(super) struct Directory {
     settings: settings::Ldap,
     tls: Option<Tls>,
     groups: Groups,
     permits: Arc<Semaphore>,
-    /// The server that has answered last. It is asked first.
+    /// The server that responded last, which is tried first.
     first: AtomicUsize,
 }
 
-/// A login that the servers are asked about.
+/// A login to be verified by the servers.
 struct Question {
     user: String,
     password: String,
-    /// Id of the account that had this name at an earlier login.
+    /// ID of the account that had this name at an earlier login.
     id: Option<String>,
-    /// Whether a server has come to the entry of the user. What fails afterwards may fail for this entry alone.
+    /// Whether a server has reached the user's entry. A later failure may be specific to this entry.
     has_reached_entry: AtomicBool,
 }
 
@@ -113,7 +113,7 @@ impl Directory {
         })
     }
 
-    /// Asks whose name and password they are. `id` is that of the account that had this name at an earlier login.
+    /// Verifies a user name and password. `id` is the ID of the account that had this name at an earlier login.
     pub(super) async fn ask(
         self: &Arc<Self>,
         user: &str,
@@ -132,7 +132,7 @@ impl Directory {
             has_reached_entry: AtomicBool::new(false),
         });
         let (here, asked) = (Arc::clone(self), Arc::clone(&question));
-        // The LDAP library panics on some malformed answers. That must end nothing but this query.
+        // The LDAP library panics on some malformed responses. That must abort only this query.
         let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
             let _permit = permit;
             here.answer(&asked, deadline).await
@@ -146,8 +146,8 @@ impl Directory {
         })
     }
 
-    /// Asks the servers in turn. One that has not answered within its share of the time is not given up, but the next one is
-    /// asked too.
+    /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
+    /// parallel.
     async fn answer(&self, question: &Question, deadline: Instant) -> Outcome<DirectoryAnswer> {
         let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
         servers.rotate_left(self.first.load(Ordering::Relaxed));
@@ -164,7 +164,7 @@ impl Directory {
             });
         }
         let (at, answer) = first_success(attempts, share).await.map_err(|mut failures| {
-            // The log tells of each new text, so their order must not depend on the time.
+            // Each distinct message is logged, so the order of the failures must not depend on timing.
             failures.sort_unstable();
             failures.join("; ")
         })?;
@@ -242,7 +242,7 @@ impl Directory {
                 }
                 None => {}
             }
-            // Only the entry that has bound counts. Below a base, another one could have the same name.
+            // Only the entry that was bound counts. Below a base, another entry could have the same name.
             if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
                 let groups = self.groups.of(connection, &entry).await?;
                 return Ok(self.login(&entry, &attributes, &groups));
@@ -255,7 +255,7 @@ impl Directory {
         Ok(refused)
     }
 
-    /// The answer for a name that no entry has. Its account may only have been renamed, so it is looked up by its id.
+    /// The result for a name without an entry. Its account may only have been renamed, so it is looked up by ID.
     async fn not_found(
         &self,
         connection: &mut Connection,
@@ -274,7 +274,7 @@ impl Directory {
                 .map(|pair| format!("\\{}", String::from_utf8_lossy(pair)));
             by_id = format!("(|{by_id}({OBJECT_GUID}={}))", bytes.collect::<String>());
         }
-        // The filter of the settings may leave out disabled accounts.
+        // The configured filter may exclude disabled accounts.
         let filter = format!("(&{by_id}{})", any_name(filter));
         let search = connection.ldap.search(
             &self.settings.user_base,
@@ -289,7 +289,7 @@ impl Directory {
         })
     }
 
-    /// Binds with the account of this server. Without one, the connection stays that of the user.
+    /// Binds with the service account. Without one, the connection stays bound as the user.
     async fn bind_own(&self, connection: &mut Connection) -> Outcome<()> {
         let LdapLogin::Search { dn, password, .. } = &self.settings.login else {
             return Ok(());
@@ -312,7 +312,8 @@ impl Directory {
         }
     }
 
-    /// The login of an entry whose password is right. Its name is in the first of these attributes that it has.
+    /// Builds the login for an entry whose password is valid. The name comes from the first of these attributes that is
+    /// present.
     fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> DirectoryAnswer {
         let first_of = |names: &[&str]| names.iter().find_map(|name| entry.texts(name).into_iter().next());
         let lacks = |names: &[&str]| {
@@ -345,7 +346,7 @@ impl Directory {
     }
 }
 
-/// The only entry that matches, with the attributes that may have its name.
+/// Finds the single matching entry, with the attributes that may contain its name.
 async fn find(
     connection: &mut Connection,
     base: &str,
@@ -367,7 +368,7 @@ async fn find(
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
         INVALID_VALUE => Ok(None),
         code if !NO_ENTRY.contains(&code) => Err(refusal(&result)),
-        // Some directories answer so for an unknown name, too.
+        // Some directories also respond this way for an unknown name.
         _ if scope == Scope::Subtree && connection.lacks(base).await? => Err(format!(
             "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
              RNACOS_LDAP_BIND_DN ({})",
@@ -377,7 +378,7 @@ async fn find(
     }
 }
 
-/// The attributes that a filter or DN compares with the name, in its order.
+/// The attributes that a filter or DN compares with the user name, in order of appearance.
 fn name_attributes(pattern: &str) -> Vec<&str> {
     let names = pattern.match_indices("=%s").map(|(at, _)| {
         let name = pattern[..at].rsplit(['(', ',', '+']).next().unwrap_or_default();
@@ -386,7 +387,7 @@ fn name_attributes(pattern: &str) -> Vec<&str> {
     names.collect()
 }
 
-/// A filter for users that matches any name.
+/// Turns a user filter into one that matches any name.
 fn any_name(filter: &str) -> String {
     let filter = filter.replace("%s", "*");
     match filter.starts_with('(') {
@@ -395,7 +396,7 @@ fn any_name(filter: &str) -> String {
     }
 }
 
-/// Proves a password. `None` if the directory accepts it.
+/// Verifies a password by binding. `None` if the directory accepts it.
 async fn bind(
     connection: &mut Connection,
     dn: &str,
@@ -417,7 +418,7 @@ async fn bind(
     }
 }
 
-/// A name for people, of limited length.
+/// Truncates a display name to the maximum length.
 fn cut(name: &str) -> &str {
     name.get(..name.floor_char_boundary(128)).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! Equal queries take turns: the first one asks the directory, and the others find its answer.
+//! Deduplicates identical queries: the first one queries the directory, and the others find its result in the cache.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,11 +9,11 @@ use super::cache::CacheKey;
 
 type Lock = Arc<tokio::sync::Mutex<()>>;
 
-/// One lock for each query in progress. There are as many as logins under way.
+/// One lock for each query in progress. Their number is bounded by the logins in progress.
 #[derive(Debug, Default)]
 pub(super) struct SingleFlight(Mutex<HashMap<CacheKey, Lock>>);
 
-/// A login that waits for its turn to send a query.
+/// A login that waits for the lock of its query.
 pub(super) struct Waiter<'t> {
     all: &'t SingleFlight,
     key: CacheKey,
@@ -21,7 +21,7 @@ pub(super) struct Waiter<'t> {
 }
 
 impl SingleFlight {
-    /// Joins those that send the same query.
+    /// Registers as a waiter for this query.
     pub(super) fn join(&self, key: CacheKey) -> Waiter<'_> {
         let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         Waiter {
@@ -33,7 +33,7 @@ impl SingleFlight {
 }
 
 impl Waiter<'_> {
-    /// Waits for the turn, which lasts until the result is dropped.
+    /// Acquires the lock, which is held until the guard is dropped.
     pub(super) async fn turn(&self) -> MutexGuard<'_, ()> {
         self.lock.lock().await
     }
@@ -42,7 +42,7 @@ impl Waiter<'_> {
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         let mut locks = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // One is in the map, and one is here.
+        // One reference is in the map, and the other is this one.
         if Arc::strong_count(&self.lock) == 2 {
             locks.remove(&self.key);
         }

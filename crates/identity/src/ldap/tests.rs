@@ -1,4 +1,4 @@
-//! Logins through a directory that the tests make.
+//! Tests of LDAP logins against a mock directory.
 
 use std::convert::Infallible;
 
@@ -6,7 +6,7 @@ use super::*;
 use engine::settings::Settings;
 use support::directory::{ACCOUNT, BASE, BROKEN, MockDirectory, MockEntry, PASSWORD};
 
-/// Logins through the directory, with further settings.
+/// Creates an authenticator for the directory, with additional settings.
 fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapLogins {
     let url = format!("ldap://{}", directory.address);
     let settings = [
@@ -50,7 +50,7 @@ fn group(name: &str, attribute: &str, others: &[&str]) -> MockEntry {
     MockEntry::new(&group_name(name), "", &others)
 }
 
-/// The verdict, and the login if the directory has proven it now.
+/// Returns the outcome, and the login if the directory has just verified it.
 async fn ask(logins: &LdapLogins, user: &str, password: &str) -> (Verdict, Option<CompanyLogin>) {
     let mut told = None;
     let enter = async |login| {
@@ -71,7 +71,7 @@ async fn a_login_tells_the_account_and_the_roles_of_its_groups() {
     let entries = [
         person("Ann", "1", &["inner", "Shop\\, DEV"]),
         group("inner", "memberOf", &[&group_name("OPS")]),
-        // A group that somebody else may create.
+        // A group that another user could create.
         MockEntry::new(&format!("cn=ops,ou=mine,{BASE}"), "", &[]),
     ];
     let directory = MockDirectory::with(&entries).await;
@@ -117,7 +117,7 @@ async fn groups_are_found_by_their_members_too() {
     );
 }
 
-/// The directory says yes to a login without a password, whatever the name is.
+/// The directory accepts a bind without a password for any name.
 #[tokio::test]
 async fn nobody_comes_in_without_a_password() {
     let directory = MockDirectory::with(&[person("ann", "1", &["ops"])]).await;
@@ -166,7 +166,7 @@ async fn one_name_is_one_entry() {
         let password = format!("password of {id}");
         assert_eq!(ask(&found, "ann", &password).await, (Verdict::Refused, None));
     }
-    // Without an account of the server, the entry that has bound counts, and no other with the same name.
+    // Without a service account, only the bound entry counts, not another one with the same name.
     let direct = [
         ("RNACOS_LDAP_USER_DN", "uid=%s,ou=people,dc=example,dc=com"),
         ("RNACOS_LDAP_USER_FILTER", "(uid=%s)"),
@@ -186,7 +186,7 @@ async fn one_name_is_one_entry() {
 async fn a_fleet_asks_once() {
     let directory = MockDirectory::with(&[person("shop", "1", &[])]).await;
     let logins = Arc::new(logins(&directory, &[]));
-    // The first login without a role also looks for the base of the groups.
+    // The first login without a role also looks up the group search base.
     for (password, expected, queries) in [
         ("password of 1", Verdict::Proven("1".into()), (3, 2)),
         ("an old one", Verdict::Refused, (5, 3)),
@@ -253,7 +253,7 @@ async fn while_the_directory_is_away_those_go_on_whom_it_knew() {
     assert_eq!(logins.failure(), None);
 }
 
-/// Time passes whenever all wait for the directory.
+/// Time advances whenever all tasks are waiting for the directory.
 #[tokio::test(start_paused = true)]
 async fn a_directory_that_hangs_is_given_up() {
     let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
@@ -265,7 +265,7 @@ async fn a_directory_that_hangs_is_given_up() {
         (Verdict::Silent, None)
     );
     assert!(clock::now() - begin <= WITHIN + Duration::from_millis(10));
-    // The next ones do not wait for it.
+    // Subsequent logins do not wait for the directory.
     let begin = clock::now();
     assert_eq!(
         ask(&logins, "bob", "password of 2").await,
@@ -385,7 +385,7 @@ async fn named_groups_count_wherever_they_are() {
     let (_, login) = ask(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
 
-    // Active Directory follows groups of groups by itself.
+    // Active Directory resolves nested groups itself.
     directory.change(|entries| {
         entries[1]
             .attributes

@@ -1,27 +1,27 @@
-//! The way of a browser to the provider and back.
+//! State of the authorization code flow, from the redirect to the provider until the callback.
 //!
-//! The browser keeps a cookie with a random number, the time, and the page to return to. What the provider sees and gives
-//! back (`state`, `nonce`, and the secret of PKCE) is derived from the cookie with a key that all nodes know. So any node
-//! can finish what another one has begun, and nothing is stored meanwhile.
+//! The browser keeps a cookie with a random number, the time, and the page to return to. The values that the provider
+//! sees and returns (`state`, `nonce`, and the PKCE verifier) are derived from the cookie with a key that all nodes
+//! know. So any node can complete a login that another node started, and the server stores no state.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
-/// Time for which somebody may be at the provider, seconds.
+/// Time that a user has to log in at the provider, in seconds.
 pub const COOKIE_S: u64 = 600;
 
-/// Difference between the clocks of two machines that is accepted, seconds.
+/// Tolerated clock skew between two machines, in seconds.
 pub(super) const CLOCKS_S: u64 = 60;
 
-/// Maximum length of the page to return to, bytes.
+/// Maximum length of the page to return to, in bytes.
 const PAGE_BYTES_MAX: usize = 1_000;
 
-/// The key from which everything is derived.
+/// The key from which `state`, `nonce` and the PKCE verifier are derived.
 pub type FlowKey = [u8; 32];
 
-/// The key of a cluster, which all its nodes know. It is made of their secret for tokens, and cannot sign any.
+/// Derives the cluster-wide flow key from the token secret. The derived key cannot sign tokens.
 pub fn flow_key(secret: &str) -> FlowKey {
     let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
     mac.chain_update("key of logins at the identity provider")
@@ -30,7 +30,7 @@ pub fn flow_key(secret: &str) -> FlowKey {
         .into()
 }
 
-/// A login that was begun.
+/// A login in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Flow {
     /// Random number and time, then the page, both in base64.
@@ -39,7 +39,7 @@ pub(super) struct Flow {
 }
 
 impl Flow {
-    /// Begins a login, after which the browser returns to this page of the console.
+    /// Starts a login, after which the browser returns to this page of the console.
     pub(super) fn begin(page: &str, now_s: u64) -> Flow {
         let page = if is_page(page) { page } else { "/" };
         let number = [&rand::random::<[u8; 16]>()[..], &now_s.to_be_bytes()].concat();
@@ -53,7 +53,7 @@ impl Flow {
         }
     }
 
-    /// Reads the cookie of a browser that comes back. `None` if it was changed or is too old.
+    /// Parses the cookie of a returning browser. `None` if it was modified or has expired.
     pub(super) fn resume(cookie: &str, now_s: u64) -> Option<Flow> {
         let (number, page) = cookie.split_once('.')?;
         let number = URL_SAFE_NO_PAD.decode(number).ok()?;
@@ -67,17 +67,17 @@ impl Flow {
         })
     }
 
-    /// The text that the browser keeps.
+    /// The cookie value.
     pub(super) fn cookie(&self) -> &str {
         &self.cookie
     }
 
-    /// The page of the console to return to: the part of its address after the `#`.
+    /// The console page to return to: the URL fragment after the `#`.
     pub(super) fn page(&self) -> &str {
         &self.page
     }
 
-    /// Proves that the browser that comes back is the one that has left.
+    /// Proves that the returning browser is the one that started the login.
     pub(super) fn state(&self, key: &FlowKey) -> String {
         self.derived(key, "state")
     }
@@ -87,12 +87,12 @@ impl Flow {
         self.derived(key, "nonce")
     }
 
-    /// The secret of PKCE (RFC 7636), without which nobody can use the code of the provider.
+    /// The PKCE code verifier (RFC 7636), without which the authorization code cannot be redeemed.
     pub(super) fn verifier(&self, key: &FlowKey) -> String {
         self.derived(key, "verifier")
     }
 
-    /// What the provider gets to know of the verifier first.
+    /// The PKCE code challenge, which is sent to the provider in place of the verifier.
     pub(super) fn challenge(&self, key: &FlowKey) -> String {
         URL_SAFE_NO_PAD.encode(Sha256::digest(self.verifier(key)))
     }
@@ -107,7 +107,7 @@ impl Flow {
     }
 }
 
-/// True for an address within the console. It stands behind a `#`, so it cannot lead anywhere else.
+/// True for a path within the console. It is used as a URL fragment, so it cannot redirect elsewhere.
 fn is_page(text: &str) -> bool {
     let is_plain = |sign: u8| sign.is_ascii_graphic() && !matches!(sign, b'"' | b'<' | b'>' | b'\\' | b'#');
     text.starts_with('/') && text.len() <= PAGE_BYTES_MAX && text.bytes().all(is_plain)
@@ -170,7 +170,7 @@ mod tests {
             "/<b>",
         ] {
             let page = Flow::begin(foreign, NOW_S).page().to_owned();
-            // Two slashes behind a `#` lead nowhere.
+            // Two slashes in a URL fragment do not cause a redirect.
             assert!(page == "/" || page == "//evil.example", "{foreign}: {page}");
         }
         assert_eq!(Flow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).page(), "/");

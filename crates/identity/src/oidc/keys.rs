@@ -1,7 +1,7 @@
 //! The keys with which a provider signs tokens (RFC 7517), and the signatures (RFC 7518).
 //!
-//! IMPORTANT: the key decides which algorithms count, never the token. Otherwise a token could name `none`, or `HS256` with
-//! the public key as the secret, and anybody could sign it.
+//! IMPORTANT: the key determines the allowed algorithms, never the token. Otherwise an attacker could forge a token by
+//! specifying `none`, or `HS256` with the public key as the secret.
 
 use std::fmt;
 
@@ -17,14 +17,14 @@ use domain::access::Jwt;
 /// Maximum number of keys of a provider.
 const KEYS_MAX: usize = 100;
 
-/// Length of the shortest RSA key that `ring` accepts, bytes.
+/// Length of the shortest RSA key that `ring` accepts, in bytes.
 const MODULUS_BYTES_MIN: usize = 256;
 
-/// How a signature is checked, and with which kind of key.
+/// A signature verification algorithm, and the type of key that it needs.
 #[derive(Clone, Copy)]
 enum Scheme {
     Rsa(&'static RsaParameters),
-    /// With the name of the curve.
+    /// ECDSA, with the name of the curve.
     Ecdsa(&'static str, &'static EcdsaVerificationAlgorithm),
     Ed25519,
 }
@@ -46,7 +46,7 @@ impl Scheme {
     }
 }
 
-/// True if signatures by this algorithm can be checked.
+/// True if signatures with this algorithm can be verified.
 pub(super) fn is_supported(algorithm: &str) -> bool {
     Scheme::of(algorithm).is_some()
 }
@@ -61,7 +61,7 @@ struct SigningKey {
 }
 
 enum PublicKey {
-    /// The provider may have bound it to one algorithm.
+    /// An RSA key, which the provider may have restricted to one algorithm.
     Rsa {
         components: RsaPublicKeyComponents<Vec<u8>>,
         only: Option<String>,
@@ -102,7 +102,7 @@ impl fmt::Debug for SigningKey {
 }
 
 impl Keys {
-    /// Reads the keys that sign, and leaves out those of other kinds. `None` if the text is not a set of keys.
+    /// Parses the signing keys of a key set, and skips other keys. `None` if the input is not a key set.
     pub(super) fn parse(text: &[u8]) -> Option<Keys> {
         let set: KeySet = serde_json::from_slice(text).ok()?;
         let keys = set
@@ -113,12 +113,12 @@ impl Keys {
         Some(Keys(keys.collect()))
     }
 
-    /// True if there is a key with this id. A token may name none.
+    /// True if there is a key with this ID. A token may omit the key ID.
     pub(super) fn has(&self, id: Option<&str>) -> bool {
         self.with(id).next().is_some()
     }
 
-    /// True if one of the keys with the id that the token names has signed it.
+    /// True if the token was signed by a key with the ID that the token specifies.
     pub(super) fn have_signed(&self, token: &Jwt<'_>) -> bool {
         self.with(token.header.kid.as_deref())
             .any(|key| key.public.has_signed(token))
@@ -182,7 +182,7 @@ impl PublicKey {
     }
 }
 
-/// A number without the zeros at its beginning, which `ring` refuses.
+/// Strips the leading zeros of a number, which `ring` rejects.
 fn without_zeros(number: Vec<u8>) -> Vec<u8> {
     let begin = number.iter().position(|byte| *byte != 0).unwrap_or(number.len());
     number.get(begin..).unwrap_or_default().to_vec()

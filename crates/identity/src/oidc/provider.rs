@@ -1,4 +1,4 @@
-//! Requests to an identity provider: its description, its keys, tokens, and what it knows of a user.
+//! Requests to an identity provider: for its metadata, its keys, tokens and user info.
 
 use std::sync::Arc;
 
@@ -16,14 +16,14 @@ use super::transport::Transport;
 use client::http::{Tls, TlsFiles};
 use engine::settings::{self, Oidc, Proxy, StoredSecret};
 
-/// Errors for a wrong client id or secret: that of RFC 6749, that of Keycloak, and that of GitHub.
+/// Error codes for a wrong client ID or secret, from RFC 6749, Keycloak and GitHub.
 const WRONG_CLIENT: [&str; 3] = [
     "invalid_client",
     "unauthorized_client",
     "incorrect_client_credentials",
 ];
 
-/// What a provider says of itself (OpenID Connect Discovery 1.0).
+/// Provider metadata (OpenID Connect Discovery 1.0).
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(super) struct Description {
     issuer: String,
@@ -35,7 +35,7 @@ pub(super) struct Description {
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
 }
 
-/// The provider.
+/// Client for the identity provider.
 #[derive(Debug)]
 pub(super) struct Provider {
     settings: settings::Provider,
@@ -46,7 +46,7 @@ pub(super) struct Provider {
     keys: Published<Keys>,
 }
 
-/// The error says why the provider does not answer.
+/// The error describes why the provider did not respond.
 pub(super) type Outcome<T> = Result<T, String>;
 
 impl Provider {
@@ -69,7 +69,7 @@ impl Provider {
         })
     }
 
-    /// What the provider says of itself. That of a provider with plain OAuth 2 is made of the settings.
+    /// The provider's metadata. For plain OAuth 2, it is built from the settings.
     pub(super) async fn description(&self) -> Outcome<Arc<Description>> {
         match &self.settings {
             settings::Provider::Issuer(issuer) => {
@@ -79,7 +79,7 @@ impl Provider {
         }
     }
 
-    /// The same, for somebody who is sent there: fails if the provider does not answer now.
+    /// Fetches fresh metadata before a user is redirected. Fails if the provider does not respond now.
     pub(super) async fn present_description(&self) -> Outcome<Arc<Description>> {
         match &self.settings {
             settings::Provider::Issuer(issuer) => self.description.present(|| self.discover(issuer)).await,
@@ -95,7 +95,7 @@ impl Provider {
         let text = self.get(&url).await?;
         let description: Description = serde_json::from_slice(&text)
             .map_err(|error| format!("{url} is not a valid OIDC discovery document: {error}"))?;
-        // Another issuer could sign tokens for anybody (OpenID Connect Discovery 1.0, section 4.3).
+        // Another issuer could sign tokens for any user (OpenID Connect Discovery 1.0, section 4.3).
         if description.issuer != issuer {
             return Err(format!(
                 "RNACOS_OIDC_ISSUER is {issuer}, but the provider reports the issuer {}; set exactly that value",
@@ -114,12 +114,12 @@ impl Provider {
         Ok(description)
     }
 
-    /// The keys. They are asked for again if there is none with this id.
+    /// The provider's keys. They are fetched again if none has this ID.
     pub(super) async fn keys_with(&self, id: Option<&str>) -> Outcome<Arc<Keys>> {
         self.keys.get(|keys| keys.has(id), || self.ask_keys()).await
     }
 
-    /// The keys, for a token that none of the known ones has signed: they are asked for again, at most once a minute.
+    /// Fetches the keys again for a token that no known key has signed, at most once a minute.
     pub(super) async fn newer_keys(&self) -> Outcome<Arc<Keys>> {
         self.keys.get(|_| false, || self.ask_keys()).await
     }
@@ -134,7 +134,7 @@ impl Provider {
         Keys::parse(&text).ok_or_else(|| format!("{url} contains no signing keys"))
     }
 
-    /// Exchanges a code for tokens. `None` if the provider refuses the code.
+    /// Exchanges an authorization code for tokens. `None` if the provider rejects the code.
     pub(super) async fn exchange(
         &self,
         code: &str,
@@ -156,7 +156,7 @@ impl Provider {
         ];
         let mut request = Request::post(target(url)?);
         if description.takes_basic() {
-            // Both are encoded as in a form first (RFC 6749, section 2.3.1).
+            // Both values are form-encoded first (RFC 6749, section 2.3.1).
             let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let login = format!("{}:{}", encoded(&self.client_id), encoded(secret.expose()));
             request = request.header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(login)));
@@ -179,9 +179,9 @@ impl Provider {
         };
         let why = plain(&why.replace(secret.expose(), "***"));
         match status {
-            // GitHub refuses with 200.
+            // GitHub returns errors with status 200.
             200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
-            // Some providers answer 401 for a used code, too.
+            // Some providers also return 401 for a used code.
             _ if WRONG_CLIENT.contains(&error) || (status == 401 && error != "invalid_grant") => Err(
                 format!("{url} rejected this server's client ID or client secret ({why})"),
             ),
@@ -193,7 +193,7 @@ impl Provider {
         }
     }
 
-    /// What the provider knows of the owner of a token. `None` if it does not tell.
+    /// Fetches the user info for the owner of a token. `None` if the provider does not return any.
     pub(super) async fn user_info(&self, token: &str) -> Outcome<Option<Value>> {
         let description = self.description().await?;
         let Some(url) = &description.userinfo_endpoint else {
@@ -202,8 +202,8 @@ impl Provider {
         let request = Request::get(target(url)?).header(AUTHORIZATION, format!("Bearer {token}"));
         let text = match self.transport.send(url, request, Bytes::new()).await? {
             (200..=299, text) => text,
-            // AD FS and Entra ID refuse a token that was made for another audience. A passing failure is different: going on
-            // would take the user's roles away.
+            // AD FS and Entra ID reject a token that was issued for another audience. A transient failure is different:
+            // continuing would remove the user's roles.
             (status @ (400 | 401 | 403 | 404 | 405), _) => {
                 tracing::warn!(
                     "UserInfo endpoint {url} returned HTTP {status}; using only the ID token claims"
@@ -212,7 +212,7 @@ impl Provider {
             }
             (status, _) => return Err(format!("{url} returned HTTP {status}")),
         };
-        // A signed answer is not JSON. Such providers put the claims into the ID token, too.
+        // A signed response is not JSON. Such providers also put the claims into the ID token.
         let info: Option<Value> = serde_json::from_slice(&text).ok();
         Ok(info.filter(Value::is_object))
     }
@@ -230,7 +230,7 @@ impl Provider {
 }
 
 impl Description {
-    /// That of a provider with plain OAuth 2, which does not describe itself.
+    /// Builds the metadata of a plain OAuth 2 provider, which has no discovery document.
     fn of_settings(settings: &settings::Provider) -> Description {
         match settings {
             settings::Provider::Issuer(_) => Description::default(),
@@ -259,14 +259,15 @@ impl Description {
         all.map(String::as_str)
     }
 
-    /// True if this server may show its secret by HTTP Basic. Every provider knows this way, unless it says otherwise.
+    /// True if the client secret may be sent with HTTP Basic authentication. This is the default unless the metadata
+    /// says otherwise.
     fn takes_basic(&self) -> bool {
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic"))
     }
 }
 
-/// The path of an address, with the query.
+/// The path and query of a URL.
 fn target(url: &str) -> Outcome<String> {
     let uri: Uri = url
         .parse()
@@ -276,7 +277,7 @@ fn target(url: &str) -> Outcome<String> {
         .map_or_else(|| "/".to_owned(), ToString::to_string))
 }
 
-/// A text of somebody else for the log: one line of limited length.
+/// Sanitises untrusted text for the log: one line of limited length.
 pub(super) fn plain(text: &str) -> String {
     text.chars().filter(|sign| !sign.is_control()).take(200).collect()
 }

@@ -1,4 +1,4 @@
-//! Something that the provider publishes, and that this node keeps for a while: its description, its keys.
+//! Cache for a document that the provider publishes: its metadata or its keys.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,32 +8,33 @@ use tokio::time::Instant;
 use super::provider::Outcome;
 use engine::clock;
 
-/// Time after which it is asked for again.
+/// Time after which the value is fetched again.
 const KEPT: Duration = Duration::from_hours(1);
 
-/// Time between two questions for something that the newest value lacks. Anybody can send tokens with unknown keys.
+/// Minimum interval between fetches caused by an item missing from the cached value. Any client can send tokens with
+/// unknown keys.
 const LACKING: Duration = Duration::from_mins(1);
 
-/// Time after which a provider that did not answer is asked again. Otherwise each login would wait for it.
+/// Time after which an unresponsive provider is queried again. Otherwise each login would wait for it.
 const REST: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Published<T> {
     state: Mutex<State<T>>,
-    /// Held by whoever asks the provider.
+    /// Held by the task that queries the provider.
     turn: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug)]
 struct State<T> {
     newest: Option<Arc<T>>,
-    /// When the provider has given it.
+    /// When the value was fetched.
     given: Option<Instant>,
-    /// When the provider was asked last.
+    /// When the provider was last queried.
     asked: Option<Instant>,
-    /// When its answer lacked last what was needed.
+    /// When a response was last missing a required item.
     lacked: Option<Instant>,
-    /// Why it did not answer when it was asked last.
+    /// Why the last request failed.
     failure: Option<String>,
 }
 
@@ -54,11 +55,11 @@ impl<T> Default for Published<T> {
 }
 
 impl<T> Published<T> {
-    /// The newest value. The provider is asked if it is too old, or does not suffice. An old one counts while the provider
-    /// does not answer.
+    /// Returns the cached value, and fetches it again if it is too old or not sufficient. A stale value is used while
+    /// the provider is unresponsive.
     ///
     /// # Cancel safety
-    /// The next one who needs the value asks.
+    /// If cancelled, the next caller fetches the value.
     pub(super) async fn get(
         &self,
         suffices: impl Fn(&T) -> bool,
@@ -70,7 +71,7 @@ impl<T> Published<T> {
         let _turn = match self.turn.try_lock() {
             Ok(turn) => turn,
             Err(_) => {
-                // Only those who cannot go on without the answer wait for it.
+                // Only callers without a usable value wait for the response.
                 let usable = self.state().newest.clone().filter(|value| suffices(value));
                 if let Some(value) = usable {
                     return Ok(value);
@@ -78,7 +79,7 @@ impl<T> Published<T> {
                 self.turn.lock().await
             }
         };
-        // Whoever had the turn before may have got the answer.
+        // The previous lock holder may have fetched the value.
         if let Some(settled) = self.state().settled(&suffices) {
             return settled;
         }
@@ -86,21 +87,21 @@ impl<T> Published<T> {
         self.state().outcome(&suffices)
     }
 
-    /// What the provider says now. Fails if it does not answer, whatever it has said before.
+    /// Fetches the current value. Fails if the provider does not respond, even if a value is cached.
     ///
     /// # Cancel safety
-    /// As [`Published::get`].
+    /// Same as [`Published::get`].
     pub(super) async fn present(&self, ask: impl AsyncFnOnce() -> Outcome<T>) -> Outcome<Arc<T>> {
         let begun = clock::now();
         let _turn = self.turn.lock().await;
-        // Whoever had the turn before may have asked since.
+        // The previous lock holder may have fetched the value in the meantime.
         if !self.state().is_settled_since(begun) {
             self.ask(&|_: &T| true, ask).await;
         }
         self.state().outcome(|_| false)
     }
 
-    /// Asks the provider, and keeps its answer. The caller must have the turn.
+    /// Queries the provider and caches the response. The caller must hold the lock.
     async fn ask(&self, suffices: &impl Fn(&T) -> bool, ask: impl AsyncFnOnce() -> Outcome<T>) {
         let answer = ask().await;
         let mut state = self.state();
@@ -125,7 +126,7 @@ impl<T> Published<T> {
 }
 
 impl<T> State<T> {
-    /// What counts without a question; `None` if the provider must be asked.
+    /// The result that is available without a request; `None` if the provider must be queried.
     fn settled(&self, suffices: impl Fn(&T) -> bool) -> Option<Outcome<Arc<T>>> {
         let does_suffice = self.newest.as_deref().is_some_and(&suffices);
         let is_within = |since: Option<Instant>, time| since.is_some_and(|since| clock::now() < since + time);
@@ -138,7 +139,7 @@ impl<T> State<T> {
         counts.then(|| self.outcome(suffices))
     }
 
-    /// True if the provider was asked after this moment, or has not answered a moment ago.
+    /// True if the provider was queried after `begun`, or has recently failed to respond.
     fn is_settled_since(&self, begun: Instant) -> bool {
         let rests = if self.failure.is_some() {
             REST

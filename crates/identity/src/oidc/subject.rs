@@ -1,18 +1,18 @@
-//! Tells a client's own access token from the token of a person who has logged in to that client.
+//! Distinguishes a client's own access token from the token of a user who has logged in to that client.
 //!
-//! Both name the client, and no standard claim says which one a token is. So a token is the client's own only if it has the
-//! shape that a provider gives to the grant `client_credentials`. Any other token is a person's.
+//! Both name the client, and no standard claim distinguishes them. So a token is the client's own only if it has the
+//! claims that a provider issues for the `client_credentials` grant. Any other token is a user's.
 //!
 //! | provider | the client's own token |
 //! |---|---|
-//! | RFC 9068, Okta | `sub` is the client id, or is missing |
+//! | RFC 9068, Okta | `sub` is the client ID, or is missing |
 //! | Auth0 | `sub` is `CLIENT@clients` |
-//! | Keycloak | has `client_id` beside `azp`; its user is `service-account-CLIENT` |
+//! | Keycloak | has both `client_id` and `azp`; its user is `service-account-CLIENT` |
 //! | Entra ID | `idtyp` is `app`, or there is no `scp` |
 
 use serde_json::Value;
 
-/// Claims that only a person, or the login of a person, has.
+/// Claims that occur only in the tokens of human users.
 const OF_PERSONS: [&str; 17] = [
     "amr",
     "auth_time",
@@ -33,10 +33,11 @@ const OF_PERSONS: [&str; 17] = [
     "username",
 ];
 
-/// Whether `client` has got this token for itself. `names_user`: it has a claim that the settings take for a user's name.
+/// Whether `client` obtained this token for itself. `names_user` is whether the token has a claim that the settings use
+/// as a user name.
 pub(super) fn is_client_itself(claims: &Value, client: &str, names_user: bool) -> bool {
     let has = |name: &str| !claims[name].is_null();
-    // Keycloak called the claim `clientId` before its version 21.
+    // Keycloak called the claim `clientId` before version 21.
     let repeats_client =
         claims["azp"] == client && (claims["client_id"] == client || claims["clientId"] == client);
     // Such a token has a `sid` too if the client gets refresh tokens.

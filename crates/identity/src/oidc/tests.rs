@@ -1,4 +1,4 @@
-//! Logins at a provider that the tests make.
+//! Tests of OIDC logins against a mock provider.
 
 mod tokens;
 
@@ -13,7 +13,7 @@ use support::provider::{CALLBACK, CLIENT, MockProvider, Mood, SECRET};
 
 const KEY: FlowKey = [7; 32];
 
-/// Logins at the provider, with further settings.
+/// Creates an authenticator for the provider, with additional settings.
 fn logins(provider: &MockProvider, more: &[(&str, &str)]) -> OidcLogins {
     let settings = [
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
@@ -37,7 +37,7 @@ fn made(settings: &[(&str, &str)]) -> OidcLogins {
     .expect("a usable one")
 }
 
-/// Parameters with which the browser comes back.
+/// Builds the callback parameters.
 fn back<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> Return<'a> {
     let of = |name: &str| given.get(name).map(String::as_str);
     Return {
@@ -49,7 +49,7 @@ fn back<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> Return<'a> {
     }
 }
 
-/// Somebody logs in. Another node may finish what the first one has begun.
+/// Performs a login. It may be completed by another node than the one that started it.
 async fn arrive(
     provider: &MockProvider,
     begin: &OidcLogins,
@@ -60,7 +60,7 @@ async fn arrive(
     finish.finish(&KEY, &back(&departure.cookie, &given)).await
 }
 
-/// Lets time pass. The clock runs again afterwards, because it would run ahead of the sockets otherwise.
+/// Advances the time. The clock is resumed afterwards, because a paused clock would run ahead of the sockets.
 async fn pass(seconds: u64) {
     tokio::time::pause();
     tokio::time::advance(std::time::Duration::from_secs(seconds)).await;
@@ -110,7 +110,7 @@ async fn groups_may_be_in_the_user_info_or_missing() {
     provider.tell_in_user_info(json!({"sub": "id-1", "realm_access": {"roles": ["ops"]}}));
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
     assert_eq!(roles(&arrival), ["ROLE_ADMIN"]);
-    // What is said of somebody else does not count.
+    // User info about another subject is ignored.
     provider.tell_in_user_info(json!({"sub": "id-2", "realm_access": {"roles": ["ops"]}}));
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
     assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
@@ -144,7 +144,7 @@ async fn only_the_browser_that_has_left_comes_back() {
             .await
             .is_ok()
     );
-    // A code counts once.
+    // A code can be used only once.
     let refused = Err(OidcError::Refused);
     assert_eq!(
         logins.finish(&KEY, &back(&departure.cookie, &given)).await,
@@ -182,7 +182,7 @@ async fn an_id_token_counts_for_this_login_only() {
 
 #[tokio::test]
 async fn a_new_key_counts_at_once_and_is_asked_for_once_a_minute() {
-    // The provider may give the new key another id, or keep the old one.
+    // The provider may give the new key another ID, or keep the old one.
     for (second, third) in [("two", "three"), ("one", "one")] {
         let provider = MockProvider::start().await;
         let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
@@ -193,7 +193,7 @@ async fn a_new_key_counts_at_once_and_is_asked_for_once_a_minute() {
         assert!(arrive(&provider, &logins, &logins).await.is_ok(), "{second}");
         assert_eq!(provider.keys_asked(), 2);
 
-        // What nobody has signed makes the server ask once at most.
+        // A forged token causes at most one key fetch.
         let forged = forge(&first);
         let refused = Some(Err(ProgramError::Refused));
         for _ in 0..20 {
@@ -241,7 +241,7 @@ async fn a_provider_that_is_slow_or_talks_without_end_is_given_up() {
     let before = tokio::time::Instant::now();
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
     assert!(before.elapsed().as_secs() <= 5);
-    // The next ones do not wait.
+    // Subsequent logins do not wait.
     let before = tokio::time::Instant::now();
     for _ in 0..100 {
         assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
@@ -378,7 +378,7 @@ async fn a_wrong_secret_is_not_the_fault_of_the_person() {
 #[tokio::test]
 async fn the_provider_is_asked_through_the_proxy_unless_that_fails_or_the_list_names_it() {
     let provider = MockProvider::start().await;
-    // A second provider stands for the proxy, which gets whole URLs as paths.
+    // A second mock provider acts as the proxy, which receives absolute URLs as paths.
     let proxy = MockProvider::start().await;
     let path = format!("{}/.well-known/openid-configuration", provider.issuer());
     let [page, token] = ["seen-by-proxy", "token"].map(|path| format!("{}/{path}", provider.issuer()));

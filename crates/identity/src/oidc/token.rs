@@ -1,4 +1,4 @@
-//! Signed tokens of a provider (RFC 7519): reading them, and the claims that each must have.
+//! Parsing and validation of a provider's signed tokens (RFC 7519).
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::keys::{self, Keys};
 use super::provider::plain;
 use domain::access::Jwt;
 
-/// A token whose signature was not checked yet.
+/// A token whose signature has not been verified yet.
 #[derive(Debug)]
 pub(super) struct Unchecked<'t> {
     token: Jwt<'t>,
@@ -18,7 +18,7 @@ pub(super) struct Unchecked<'t> {
 #[derive(Clone, Debug)]
 pub(super) struct Claims(pub(super) Value);
 
-/// Reason why a token is refused.
+/// Reason why a token is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Invalid {
     #[error("unsupported signing algorithm {0}; select RS256 at the identity provider")]
@@ -53,17 +53,18 @@ impl<'t> Unchecked<'t> {
         Some(Unchecked { token, claims })
     }
 
-    /// True if the token says that this provider has issued it.
+    /// True if the token claims to be issued by this provider.
     pub(super) fn claims_issuer(&self, issuer: &str) -> bool {
         self.claims["iss"] == issuer
     }
 
-    /// Id of the key that is said to have signed it.
+    /// The signing key ID in the token's header.
     pub(super) fn key_id(&self) -> Option<&str> {
         self.token.header.kid.as_deref()
     }
 
-    /// Checks that its algorithm is supported, which needs no keys. A provider that signs with a secret publishes none.
+    /// Checks that the algorithm is supported, which needs no keys. A provider that signs with a shared secret
+    /// publishes no keys.
     pub(super) fn check_algorithm(&self) -> Result<(), Invalid> {
         match &self.token.header.alg {
             algorithm if keys::is_supported(algorithm) => Ok(()),
@@ -71,7 +72,7 @@ impl<'t> Unchecked<'t> {
         }
     }
 
-    /// Checks the signature, the issuer and the time.
+    /// Verifies the signature, the issuer and the validity period.
     pub(super) fn check(&self, keys: &Keys, issuer: &str, now_s: u64) -> Result<Claims, Invalid> {
         if !keys.has(self.key_id()) {
             return Err(Invalid::NoKey);
@@ -131,14 +132,14 @@ impl Claims {
         if !self.is_for(audience) {
             return Err(Invalid::Audience);
         }
-        // Okta uses `cid`, and version 1 of the tokens of Entra ID uses `appid`.
+        // Okta uses `cid`, and Entra ID v1 tokens use `appid`.
         let name = ["azp", "client_id", "cid", "appid"]
             .iter()
             .find_map(|claim| self.0[*claim].as_str());
         name.filter(|name| !name.is_empty()).ok_or(Invalid::NoClient)
     }
 
-    /// When it ends, seconds since the epoch.
+    /// Expiry of the token, as Unix time in seconds.
     pub(super) fn ends_s(&self) -> u64 {
         self.0["exp"].as_f64().unwrap_or_default() as u64
     }
@@ -158,7 +159,7 @@ pub(super) fn claim<'c>(claims: &'c Value, name: &str) -> Option<&'c Value> {
     found.filter(|value| !value.is_null())
 }
 
-/// The texts of a claim, which has one or several.
+/// The string values of a claim, which may be a string or an array.
 pub(super) fn texts(value: &Value) -> Vec<String> {
     match value {
         Value::Array(all) => all.iter().filter_map(Value::as_str).map(str::to_owned).collect(),

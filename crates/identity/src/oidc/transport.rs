@@ -1,7 +1,7 @@
 //! Sends requests to an identity provider, directly or through the proxy.
 //!
-//! A proxy that was set for webhooks may not reach a provider within the company. So unless the settings list the hosts that
-//! are reached directly, both ways are tried: first the proxy, and later the way that has worked last.
+//! A proxy that was configured for webhooks may not reach an internal provider. So unless the settings list the hosts
+//! that bypass the proxy, both routes are tried: the proxy first, and afterwards the route that worked last.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -15,22 +15,22 @@ use super::provider::{Outcome, plain};
 use client::http::{HttpClient, Limits, Route, Tls, Url};
 use engine::settings::Proxy;
 
-/// Time limit for a request and its whole answer.
+/// Timeout for a request, including the entire response.
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// Bounds for the parts of a request.
+/// Limits for the parts of a request.
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
     answer: WITHIN,
     body_bytes: 1 << 20,
 };
 
-/// The ways to the provider.
+/// HTTP transport to the provider, direct or through the proxy.
 #[derive(Debug)]
 pub(super) struct Transport {
     tls: Option<Tls>,
     proxy: Option<Proxy>,
-    /// Whether the provider has last answered directly, and not through the proxy.
+    /// Whether the provider last responded directly, rather than through the proxy.
     prefers_direct: AtomicBool,
 }
 
@@ -43,7 +43,7 @@ impl Transport {
         }
     }
 
-    /// Returns the status and the body of the answer.
+    /// Returns the status and body of the response.
     pub(super) async fn send(
         &self,
         url: &str,
@@ -60,7 +60,7 @@ impl Transport {
         for route in self.routes(url)? {
             let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
             match ask(route, request.clone()).await {
-                // Without a tunnel, these may be answers of the proxy itself.
+                // Without a tunnel, these responses may come from the proxy itself.
                 Ok(answer @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(answer),
                 Ok(answer) => {
                     self.note_way(is_direct);
@@ -72,7 +72,7 @@ impl Transport {
         doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
     }
 
-    /// The ways to an address, in the order in which they are tried.
+    /// The routes to a URL, in the order in which they are tried.
     fn routes(&self, url: &str) -> Outcome<Vec<Route>> {
         let direct = Route {
             tls: self.tls.clone(),
@@ -119,7 +119,7 @@ async fn ask(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
     Ok((answer.status().as_u16(), answer.into_body()))
 }
 
-/// The server of an address, without the path.
+/// The origin of a URL, without the path.
 fn server(url: &str) -> Outcome<Url> {
     let server = Url::parse(url).map_err(|_| format!("{} is not a valid URL", plain(url)))?;
     Ok(Url {
@@ -128,8 +128,8 @@ fn server(url: &str) -> Outcome<Url> {
     })
 }
 
-/// Host and port exactly as the address has them. Some providers make their issuer of the header `Host`, and accounts belong
-/// to the issuer as it is written in the settings, with or without a default port.
+/// Host and port exactly as written in the URL. Some providers derive their issuer from the `Host` header, and accounts
+/// belong to the issuer as written in the settings, with or without a default port.
 fn host(url: &str) -> Outcome<String> {
     let uri: Uri = url
         .parse()

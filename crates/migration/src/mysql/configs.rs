@@ -1,8 +1,8 @@
 //! Configs with their history.
 //!
-//! Nacos' index of the history has only data ids. With Spring Cloud, thousands of configs have the same one in different
-//! groups, and a query for some of them would read the changes of all. So the names of all changes are read once, and
-//! everything else is read by its id.
+//! Nacos indexes the history only by Data ID. With Spring Cloud, thousands of configs in different groups share a Data
+//! ID, and a query for some of them would scan the changes of all. The names of all changes are therefore read once,
+//! and everything else is read by row ID.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,12 @@ use crate::item::{Config, Found, HISTORY_BYTES_MAX, Item, Left, Name, PastChange
 use crate::notice::Topic;
 use crate::source::Result;
 
-/// Time by which a change may be in the future without a notice, ms. Clocks differ, and Nacos runs during the import.
+/// How far in the future a change may be without producing a notice, in milliseconds. Clocks differ, and Nacos keeps
+/// running during the import.
 const CLOCK_SKEW_MS: i64 = 10 * 60_000;
 /// Maximum number of configs that are read at a time.
 const CONFIGS_AT_ONCE: usize = 500;
-/// Contents are read at a time until they have this size, in bytes.
+/// Total content size at which a read batch is full, in bytes.
 const BYTES_AT_ONCE: usize = 16 << 20;
 /// Maximum number of changes in a query.
 const CHANGES_AT_ONCE: usize = 5_000;
@@ -27,20 +28,20 @@ const CHANGES_AT_ONCE: usize = 5_000;
 const CHANGES_MAX: usize = 1_000;
 
 const CONFIGS: &str = "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
-/// The newest first. The migration to Nacos 3 has written a change for each config, which is none.
+/// Newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for each config.
 const CHANGES: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
      WHERE IFNULL(src_user, '') <> 'nacos_namespace_migrate' ORDER BY nid DESC";
 
-/// Where a config and its changes are.
+/// Row IDs of a config and its changes.
 #[derive(Clone, Debug, Default)]
 struct Place {
     id: u64,
     /// Size of the content.
     bytes: usize,
-    /// Whether the namespace is called `public` there. Nacos 3 has configs of the default namespace twice, also under an
-    /// empty id.
+    /// Whether the row's namespace is `public`. Nacos 3 stores configs of the default namespace twice, also under an
+    /// empty ID.
     is_public: bool,
-    /// Ids of the changes, the newest first.
+    /// IDs of the changes, newest first.
     changes: Vec<u64>,
     /// Number of older changes.
     dropped: usize,
@@ -69,7 +70,7 @@ impl Reader<'_> {
         for row in self.table("config_tags_relation").await?.unwrap_or_default() {
             let tags = tags.entry(name(&row)).or_default();
             let tag = text(&row, "tag_name");
-            // Those of the default namespace are there twice, too.
+            // Tags in the default namespace are also stored twice.
             if !tags.contains(&tag) {
                 tags.push(tag);
             }
@@ -77,7 +78,7 @@ impl Reader<'_> {
         Ok(tags)
     }
 
-    /// Each config once.
+    /// Locates the rows of each config, without duplicates.
     async fn places(&mut self) -> Result<BTreeMap<Name, Place>> {
         let found = self
             .connection
@@ -162,7 +163,7 @@ impl Reader<'_> {
         self.connection.query(query).await.map_err(|error| broken(&error))
     }
 
-    /// The sizes of the contents of all changes, by their ids.
+    /// The content sizes of all changes, by ID.
     async fn sizes(&mut self, places: &BTreeMap<Name, Place>) -> Result<BTreeMap<u64, usize>> {
         let ids: Vec<u64> = places
             .values()
@@ -183,10 +184,10 @@ impl Reader<'_> {
         Ok(sizes)
     }
 
-    /// Hands over the waiting configs with the wanted changes.
+    /// Emits the pending configs with the selected changes.
     async fn finish(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
         let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
-        // The oldest first.
+        // Oldest first.
         wanted.sort_unstable();
         for part in wanted.chunks(CHANGES_AT_ONCE) {
             let query = format!(
@@ -222,7 +223,7 @@ impl Reader<'_> {
 }
 
 impl Place {
-    /// Drops the oldest changes beyond what a config may have. Returns the size of the others.
+    /// Drops the oldest changes that exceed the limits of a config. Returns the size of the remaining ones.
     fn keep_newest(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
         let mut kept_bytes = 0;
         let fits = self.changes.iter().take_while(|id| {

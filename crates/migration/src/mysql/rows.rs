@@ -34,7 +34,7 @@ pub(super) fn is_enabled(row: &Row) -> bool {
     )
 }
 
-/// The attributes beside the tags, which have a table of their own.
+/// The attributes except the tags, which have their own table.
 pub(super) fn attributes(row: &Row) -> Attributes {
     Attributes {
         kind: text(row, "type"),
@@ -48,7 +48,7 @@ pub(super) fn attributes(row: &Row) -> Attributes {
     }
 }
 
-/// A change of the version for everybody; `None` for one of a variant, and for one that is not UTF-8.
+/// A change to the stable version; `None` if it concerns a gray version or is not UTF-8.
 pub(super) fn change(row: &Row) -> Option<PastChange> {
     let operation = match text(row, "op_type").trim() {
         "I" => Operation::Insert,
@@ -73,7 +73,7 @@ pub(super) fn change(row: &Row) -> Option<PastChange> {
     })
 }
 
-/// Name and rule of a variant.
+/// Name and rule of a gray version.
 pub(super) fn variant_of_table(table: &str, row: &Row) -> Result<(String, Rule), String> {
     let rule = |kind: &str, expression: String, priority| Rule {
         kind: kind.to_owned(),

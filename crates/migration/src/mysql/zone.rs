@@ -1,5 +1,5 @@
-//! The time zone of a database of Nacos. Its columns have local times in the zone that the JDBC URL names, which often is
-//! not the zone of the database server.
+//! The time zone of a Nacos database. Its columns contain local times in the zone of the JDBC URL, which often differs
+//! from the zone of the database server.
 
 use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimeParser;
@@ -34,7 +34,7 @@ impl std::str::FromStr for Zone {
 }
 
 impl Zone {
-    /// Converts a local time that was read as if it were UTC. Both are in ms since 1970.
+    /// Converts a local time that was read as if it were UTC. Both are Unix times in milliseconds.
     pub(super) fn to_utc_ms(&self, local_ms: i64) -> i64 {
         let local = Timestamp::from_millisecond(local_ms).map(|at| TimeZone::UTC.to_datetime(at));
         let at = local.and_then(|local| self.0.to_timestamp(local));

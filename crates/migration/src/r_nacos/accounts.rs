@@ -1,4 +1,4 @@
-//! Users of r-nacos, and their roles and permissions here.
+//! Maps r-nacos users to rnacos users, roles and permissions.
 //!
 //! A manager becomes an administrator. Developers may read and write, visitors may read: in all namespaces through the
 //! roles `developer` and `visitor`, or in some through a role of their own.
@@ -9,22 +9,22 @@ use super::messages::{ALL_ALLOWED, ALL_DENIED, ENABLED, User};
 use crate::item::{self, Found, Item, Left, Permission, Role};
 use crate::source::{Each, Result};
 
-/// Role of administrators.
+/// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
-/// Users, and the namespaces that a user may be kept out of.
+/// Users, and the namespaces from which a user may be excluded.
 #[derive(Debug, Default)]
 pub(super) struct Accounts {
     pub(super) users: Vec<User>,
     pub(super) namespaces: Vec<String>,
-    /// The source does not say which namespaces a user may use. Some may be meant to use only a few.
+    /// Whether the source omits which namespaces a user may access. Some users may be meant to access only a few.
     pub(super) lacks_scopes: bool,
 }
 
 /// The namespaces of a user.
 enum Scope {
     All,
-    /// Ids as people know them.
+    /// Namespace IDs as displayed to users.
     Some(BTreeSet<String>),
 }
 

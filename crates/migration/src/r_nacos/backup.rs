@@ -1,11 +1,11 @@
-//! The route of r-nacos that answers with a transfer file, for whoever knows its `RNACOS_BACKUP_TOKEN`.
+//! The r-nacos route that returns a transfer file to callers with its `RNACOS_BACKUP_TOKEN`.
 
 use std::io::{self, Write};
 
 use client::http::Route;
 use client::{ClientError, Login, Transport};
 
-/// The route. It lies beside those of Nacos.
+/// The route's path, alongside the Nacos routes.
 const BACKUP: &str = "/backup";
 
 /// Number of bytes that are written at a time.
@@ -14,7 +14,7 @@ const WRITTEN_AT_ONCE: usize = 1 << 20;
 /// Writes a transfer file of at most `bytes_max` bytes to `out`, and returns it.
 ///
 /// # Errors
-/// A refusal, no answer, or the file cannot be written.
+/// The server rejects the request or does not respond, or the file cannot be written.
 pub async fn fetch_backup<Out: Write + Send + 'static>(
     route: &Route,
     token: &str,
@@ -49,7 +49,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     write(out, waiting).await
 }
 
-/// Writes on a thread that may block.
+/// Writes on a blocking thread.
 async fn write<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
     let written = tokio::task::spawn_blocking(move || out.write_all(&bytes).map(|()| out)).await;
     let written = written.unwrap_or_else(|error| Err(io::Error::other(error)));

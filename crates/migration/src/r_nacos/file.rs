@@ -1,4 +1,4 @@
-//! A file with the data of r-nacos. Its first bytes say which kind it is.
+//! Reads an r-nacos data file, detecting its format from the first bytes.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -11,10 +11,10 @@ use crate::source::{Each, Result, SourceError};
 /// The first bytes of an SQLite file.
 const SQLITE: &[u8] = b"SQLite format 3\0";
 
-/// Reads a transfer file, an SQLite file made by `data-to-sqlite`, or a packed data folder.
+/// Reads a transfer file, an SQLite file created by `data-to-sqlite`, or an archive of a data directory.
 ///
 /// # Errors
-/// It is none of these, or is damaged.
+/// The file has another format or is corrupt.
 pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let mut file = BufReader::new(file);

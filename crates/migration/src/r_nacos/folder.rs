@@ -1,4 +1,4 @@
-//! The data folder of a node of r-nacos that does not run.
+//! Reads the data directory of a stopped r-nacos node.
 
 use std::fs::File;
 use std::io::{BufReader, Seek as _, SeekFrom};
@@ -11,21 +11,21 @@ use super::records::Records;
 use super::replay::Replay;
 use crate::source::{Each, Result, SourceError};
 
-/// Size of the head of a log file.
+/// Size of the header of a log file.
 const LOG_HEAD_BYTES: u64 = 4_096;
-/// Size of the head of the file `index`.
+/// Size of the header of the `index` file.
 const INDEX_HEAD_BYTES: u64 = 8;
 
-/// Reads the newest snapshot of a node, and its log after that.
+/// Reads the latest snapshot of a node and the log entries after it.
 ///
 /// # Errors
-/// The folder is of another kind, r-nacos is running on it, or a file is damaged.
+/// The directory is not an r-nacos data directory, r-nacos is running on it, or a file is corrupt.
 pub fn read_folder(folder: &Path, each: Each<'_>) -> Result<()> {
     let _lock = lock(folder)?;
     read_stopped(folder, each)
 }
 
-/// The same without the lock, for a copy of a folder.
+/// Reads a copy of a data directory, without taking the lock.
 pub(super) fn read_stopped(folder: &Path, each: Each<'_>) -> Result<()> {
     let index_file = folder.join("index");
     let index = messages(&index_file, INDEX_HEAD_BYTES)?.next();

@@ -1,20 +1,20 @@
-//! Users of rnacos with the roles that r-nacos has for them.
+//! Maps rnacos users to r-nacos roles.
 //!
-//! A user there may read, or read and write, in all namespaces or in some. Nobody gets more permissions than here: a user
-//! whose permissions are others is left out.
+//! An r-nacos user may read, or read and write, in all namespaces or in some. No user gains permissions: a user whose
+//! permissions cannot be mapped is skipped.
 
 use std::collections::BTreeMap;
 
 use super::messages::{ALL_ALLOWED, ENABLED};
 use crate::item::{Permission, Role, User, default_as_empty};
 
-/// Role of administrators.
+/// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
-/// All namespaces in the resource of a permission.
+/// Wildcard for all namespaces in the resource of a permission.
 const ALL: &str = "*";
 
-/// Users, their roles, and the permissions of these.
+/// Users, their roles, and the permissions of those roles.
 #[derive(Debug, Default)]
 pub(super) struct Grants {
     pub(super) users: Vec<User>,
@@ -30,7 +30,7 @@ impl Grants {
             .any(|role| role.user == user && role.role != ADMINISTRATOR)
     }
 
-    /// The role there, the flags, and the ids of the namespaces that the user may use.
+    /// The r-nacos role, the flags, and the IDs of the namespaces that the user may access.
     pub(super) fn of(&self, user: &str) -> Result<(&'static str, u32, Vec<String>), String> {
         let roles: Vec<_> = self.roles.iter().filter(|role| role.user == user).collect();
         if roles.iter().any(|role| role.role == ADMINISTRATOR) {
@@ -54,7 +54,7 @@ impl Grants {
             may.1 |= permission.action.contains('w');
         }
         let everywhere = namespaces.get(ALL).copied();
-        // What a user may do everywhere need not be said again for a namespace.
+        // A global permission does not need to be repeated for a namespace.
         namespaces.retain(|id, may| {
             let (reads, writes) = everywhere.unwrap_or_default();
             *id == ALL || (may.0 && !reads) || (may.1 && !writes)

@@ -1,4 +1,4 @@
-//! The protobuf messages in the files of r-nacos, and the lengths in front of them.
+//! The length-prefixed protobuf messages in r-nacos files.
 
 use std::collections::HashMap;
 use std::io::{self, BufRead, Read as _};
@@ -8,7 +8,7 @@ use prost::Message;
 /// Maximum size of a message: a config with its hundred latest versions.
 const MESSAGE_BYTES_MAX: u64 = 1 << 30;
 
-/// Head of a transfer file.
+/// Header of a transfer file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct TransferHeader {
     #[prost(uint64, tag = "2")]
@@ -42,7 +42,7 @@ pub(super) struct TransferRecord {
     pub(super) value: Vec<u8>,
 }
 
-/// Head of a snapshot.
+/// Header of a snapshot.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct SnapshotHeader {
     #[prost(uint64, tag = "1")]
@@ -69,7 +69,7 @@ pub(super) struct LogRecord {
     pub(super) value: Vec<u8>,
 }
 
-/// The file `index`, which names the snapshots that are complete.
+/// The `index` file, which lists the complete snapshots.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct RaftIndex {
     #[prost(message, repeated, tag = "1")]
@@ -126,7 +126,7 @@ pub(super) struct Namespace {
     pub(super) id: String,
     #[prost(string, tag = "2")]
     pub(super) name: String,
-    /// `2` for one that a user has made.
+    /// `2` for a user-created namespace.
     #[prost(string, tag = "3")]
     pub(super) kind: String,
 }
@@ -155,14 +155,14 @@ pub(super) struct User {
     pub(super) allowed: Vec<String>,
     #[prost(string, repeated, tag = "12")]
     pub(super) denied: Vec<String>,
-    /// LDAP or another system that knows the password.
+    /// LDAP or another external system that verifies the password.
     #[prost(string, optional, tag = "13")]
     pub(super) source: Option<String>,
 }
 
-/// The lists of namespaces count.
+/// The namespace allow and deny lists are in effect.
 pub(super) const ENABLED: u32 = 1;
-/// All namespaces are allowed, whatever the list says.
+/// All namespaces are allowed, regardless of the list.
 pub(super) const ALL_ALLOWED: u32 = 2;
 /// All namespaces are denied.
 pub(super) const ALL_DENIED: u32 = 4;
@@ -193,8 +193,8 @@ pub(super) struct Instance {
     pub(super) cluster: Option<String>,
 }
 
-/// The messages of a file, each with its length in front. Ends at the end of the file, or at a length of zero: files are
-/// filled with zeros behind the last message.
+/// Iterates over the length-prefixed messages of a file. Stops at the end of the file or at a length of zero, because
+/// files are padded with zeros after the last message.
 pub fn frames(mut file: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
     let mut is_over = false;
     std::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! A data folder of r-nacos that was packed with `tar`, with or without `gzip`.
+//! Reads an r-nacos data directory from a `tar` archive, with or without `gzip`.
 
 use std::fs::OpenOptions;
 use std::io::{self, BufRead, Read};
@@ -8,21 +8,21 @@ use flate2::read::MultiGzDecoder;
 use super::folder::read_stopped;
 use crate::source::{Each, Result, SourceError};
 
-/// The first bytes of a file that `gzip` has made.
+/// Magic bytes of a `gzip` file.
 const GZIP: &[u8] = &[0x1f, 0x8b];
 
-/// Text in the head of a tar archive, and its place there.
+/// Offset and value of the magic string in a tar header.
 const TAR: (usize, &[u8]) = (257, b"ustar");
 
-/// Whether a file that begins like this is an archive.
+/// Whether a file that starts with these bytes is an archive.
 pub(super) fn is_packed(head: &[u8]) -> bool {
     head.starts_with(GZIP) || head.get(TAR.0..).is_some_and(|rest| rest.starts_with(TAR.1))
 }
 
-/// Unpacks the files of a data folder into a temporary folder, and reads them there.
+/// Extracts the files of a data directory into a temporary directory and reads them there.
 ///
 /// # Errors
-/// It holds no data folder or several ones, or is damaged; the disk is full.
+/// The archive is corrupt or does not contain exactly one data directory, or the disk is full.
 pub(super) fn read_packed(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
     let broken =
         |error: io::Error| SourceError::Unreadable(format!("failed to extract the archive: {error}"));
@@ -37,7 +37,7 @@ pub(super) fn read_packed(mut file: impl BufRead, each: Each<'_>) -> Result<()> 
     for entry in tar::Archive::new(unpacked).entries().map_err(broken)? {
         let mut entry = entry.map_err(broken)?;
         let path = entry.path().map_err(broken)?;
-        // Only the name counts, so nothing is written outside the temporary folder.
+        // Only the file name is used, so nothing is written outside the temporary directory.
         let name = path.file_name().and_then(|name| name.to_str());
         let Some(name) = name.filter(|name| is_data(name)).map(str::to_owned) else {
             continue;
@@ -66,7 +66,7 @@ pub(super) fn read_packed(mut file: impl BufRead, each: Each<'_>) -> Result<()> 
     read_stopped(folder.path(), each)
 }
 
-/// Whether a file of the data folder is read.
+/// Whether the import needs this file of the data directory.
 fn is_data(name: &str) -> bool {
     name == "index" || name.starts_with("log_") || name.starts_with("snapshot_")
 }

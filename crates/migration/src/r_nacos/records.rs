@@ -1,4 +1,4 @@
-//! Records of r-nacos as items.
+//! Converts r-nacos records into items.
 
 use prost::Message;
 
@@ -9,16 +9,16 @@ use crate::source::{Each, Result, SourceError};
 use client::Attributes;
 use domain::model::address;
 
-/// Tables with data that only r-nacos itself needs: counters, logins and caches.
+/// Tables that are internal to r-nacos: counters, sessions and caches.
 const INTERNAL: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
 
-/// Id of a namespace in which r-nacos notes that it has read older data.
+/// ID of the marker namespace with which r-nacos records that it has read older data.
 const SYNC_MARK: &str = "__already_sync";
 
 /// Separates the parts of a config's key.
 const SEPARATOR: char = '\u{2}';
 
-/// Turns records into items.
+/// Converts records into items.
 #[derive(Debug, Default)]
 pub struct Records {
     accounts: Accounts,
@@ -28,7 +28,7 @@ pub struct Records {
 }
 
 impl Records {
-    /// For a source that does not say which namespaces a user may use.
+    /// Creates a converter for a source that does not store which namespaces a user may access.
     #[cfg(feature = "sqlite")]
     pub(super) fn without_scopes() -> Records {
         let mut records = Records::default();
@@ -36,10 +36,10 @@ impl Records {
         records
     }
 
-    /// Takes a record.
+    /// Converts a record and passes its items to `each`.
     ///
     /// # Errors
-    /// The record cannot be decoded, or `each` wants no more.
+    /// The record cannot be decoded, or `each` stops the read.
     pub fn take(&mut self, table: &str, key: &[u8], value: &[u8], each: Each<'_>) -> Result<()> {
         match table {
             "T_CONFIG" => config(key, read(table, value)?, each),
@@ -67,10 +67,10 @@ impl Records {
         }
     }
 
-    /// Hands over what depends on several records: users with their roles and permissions.
+    /// Emits the items that depend on several records: users with their roles and permissions.
     ///
     /// # Errors
-    /// `each` wants no more.
+    /// `each` stops the read.
     pub fn finish(self, each: Each<'_>) -> Result<()> {
         self.accounts.finish(each)?;
         if self.mcp > 0 {
@@ -137,8 +137,8 @@ fn config(key: &[u8], row: Config, each: Each<'_>) -> Result<()> {
     }))))
 }
 
-/// r-nacos keeps versions, each with its author. Nacos and rnacos keep changes: the author of an update stands beside the
-/// text before it.
+/// Converts versions into changes. r-nacos stores versions, each with its author. Nacos and rnacos store changes, which
+/// pair the author of an update with the previous content.
 fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
@@ -187,7 +187,7 @@ fn instance(row: Instance) -> Found {
     }))
 }
 
-/// The shortest decimal number: 0.1 must not become 0.10000000149011612.
+/// Converts via the shortest decimal representation, so that 0.1 does not become 0.10000000149011612.
 fn weight(weight: f32) -> f64 {
     let weight = weight.to_string().parse().ok();
     weight.filter(|weight: &f64| weight.is_finite()).unwrap_or(1.0)

@@ -1,4 +1,4 @@
-//! What the log of r-nacos does to its tables.
+//! Replays the r-nacos log onto its tables.
 
 use std::collections::BTreeMap;
 
@@ -9,15 +9,15 @@ use serde_json::Value;
 use super::messages::{Config, Instance, Namespace, VERSIONS_MAX, Version};
 use crate::source::{Result, SourceError};
 
-/// Names of the tables that have entries of their own in the log.
+/// Names of the tables that have dedicated entry types in the log.
 const CONFIGS: &str = "T_CONFIG";
 const NAMESPACES: &str = "T_NAMESPACE";
 const INSTANCES: &str = "T_NAMING_INSTANCE";
 
-/// The records at one point of the log.
+/// The records at a given log position.
 #[derive(Debug, Default)]
 pub(super) struct Replay {
-    /// By table and key.
+    /// Records, keyed by table and key.
     pub(super) records: BTreeMap<(String, Vec<u8>), Vec<u8>>,
 }
 
@@ -86,10 +86,10 @@ struct InstanceKey {
 }
 
 impl Replay {
-    /// Takes a record of a snapshot.
+    /// Inserts a record from a snapshot.
     pub(super) fn put(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> Result<()> {
         let key = match table {
-            // Its records have no key of their own.
+            // Instance records have no key of their own.
             INSTANCES => {
                 let instance = Instance::decode_length_delimited(&*value).map_err(|error| broken(&error))?;
                 instance_key(&instance)
@@ -100,7 +100,7 @@ impl Replay {
         Ok(())
     }
 
-    /// Carries out an entry of the log. Entries about members and logins change nothing here.
+    /// Applies a log entry. Membership and session entries are ignored.
     pub(super) fn apply(&mut self, entry: &[u8]) -> Result<()> {
         let entry: Value = serde_json::from_slice(entry).map_err(|error| broken(&error))?;
         let Some(Value::Object(request)) = entry.pointer("/Normal/data") else {
@@ -207,7 +207,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Whether a namespace has a config or an instance. r-nacos knows such a namespace, even if nobody has created it.
+    /// Whether a namespace has a config or an instance. r-nacos treats such a namespace as existing, even if it was
+    /// never created.
     fn is_used(&self, namespace: &str) -> bool {
         let own = format!("\u{2}{namespace}").into_bytes();
         let rows = |table: &str| {
@@ -264,7 +265,7 @@ impl Replay {
     }
 }
 
-/// A service of r-nacos has one instance at an address.
+/// The key of an instance. In r-nacos, a service has at most one instance per address.
 fn instance_key(row: &Instance) -> Vec<u8> {
     let Instance {
         ip,

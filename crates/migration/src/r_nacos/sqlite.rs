@@ -1,6 +1,7 @@
-//! The SQLite file that `data-to-sqlite` of r-nacos makes of a transfer file.
+//! The SQLite file that the r-nacos command `data-to-sqlite` creates from a transfer file.
 //!
-//! Its rows become records of the transfer file again. It lacks instances, and the namespaces that a user may use.
+//! Its rows are converted back into transfer file records. It contains neither instances nor the namespaces that a user
+//! may access.
 
 use std::path::Path;
 
@@ -19,10 +20,10 @@ const VERSIONS: &str = "SELECT id, content, last_time, op_user FROM tb_config_hi
 const NAMESPACES: &str = "SELECT tenant_id, tenant_name FROM tb_tenant ORDER BY id";
 const USERS: &str = "SELECT username, nickname, password_hash, enabled, roles FROM tb_user ORDER BY id";
 
-/// Reads such a file.
+/// Reads an r-nacos SQLite file.
 ///
 /// # Errors
-/// It has other tables, or is damaged.
+/// The file has a different schema or is corrupt.
 pub(super) fn read_sqlite(path: &Path, each: Each<'_>) -> Result<()> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let database = Connection::open_with_flags(path, flags).map_err(broken)?;

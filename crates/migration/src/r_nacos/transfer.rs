@@ -1,4 +1,4 @@
-//! The transfer file of r-nacos: its console writes and reads it, and its backup route answers with it.
+//! The r-nacos transfer file, which its console exports and imports and its backup route returns.
 
 use std::collections::HashMap;
 use std::io::BufRead;
@@ -9,13 +9,13 @@ use super::messages::{TransferHeader, TransferRecord, frames};
 use super::records::Records;
 use crate::source::{Each, Result, SourceError};
 
-/// The first bytes of the file.
+/// Magic bytes at the start of the file.
 pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 
 /// Reads a transfer file.
 ///
 /// # Errors
-/// The file is of another kind, or is damaged.
+/// The file has a different format or is corrupt.
 pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
     let broken = |why: &dyn std::fmt::Display| {
         SourceError::Unreadable(format!("the transfer file is corrupted: {why}"))

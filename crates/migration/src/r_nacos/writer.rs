@@ -13,26 +13,26 @@ use super::transfer::MAGIC;
 use crate::item::{self, Item, Left, Operation, default_as_public};
 use client::{Attributes, NO_PLACE_FOR_KEYS};
 
-/// The tables of the file. Records name them by their place here, beginning with 1.
+/// The tables of the file. Records refer to them by their 1-based index in this array.
 const TABLES: [&str; 4] = [CONFIGS, NAMESPACES, USERS, INSTANCES];
 const CONFIGS: &str = "T_CONFIG";
 const NAMESPACES: &str = "T_NAMESPACE";
 const USERS: &str = "T_USER";
 const INSTANCES: &str = "T_NAMING_INSTANCE";
 
-/// Kind of a namespace that a user has made.
+/// Kind of a user-created namespace.
 const MADE: &str = "2";
 
-/// Why an empty namespace is left out.
+/// The reason reported when an empty namespace is skipped.
 const NEEDS_CONTENT: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
      r-nacos";
 
-/// What became of an item.
+/// The result of writing an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Written {
-    /// It is in the file, without these attributes.
+    /// The item was written, without these attributes.
     Without(Vec<&'static str>),
-    /// r-nacos cannot hold it.
+    /// The item was skipped because r-nacos cannot store it.
     Left(Left),
 }
 
@@ -40,9 +40,9 @@ pub enum Written {
 pub struct TransferWriter<W> {
     out: W,
     now_ms: u64,
-    /// Number of versions so far, which is the id of the newest one.
+    /// Number of versions written so far, which is also the ID of the newest one.
     versions: u64,
-    /// Services with the address of an instance.
+    /// Service and address of each instance written so far.
     addresses: BTreeSet<(item::Name, String, u16)>,
     /// Namespaces of the configs and instances in the file.
     used: BTreeSet<String>,
@@ -52,10 +52,10 @@ pub struct TransferWriter<W> {
 }
 
 impl<W: Write> TransferWriter<W> {
-    /// Begins a file. The time is in ms since the epoch.
+    /// Starts a file. `now_ms` is Unix time in milliseconds.
     ///
     /// # Errors
-    /// It cannot be written.
+    /// The file cannot be written.
     pub fn new(mut out: W, now_ms: u64) -> io::Result<TransferWriter<W>> {
         out.write_all(MAGIC)?;
         let tables = (1..).zip(TABLES).map(|(id, name)| TableName {
@@ -80,7 +80,7 @@ impl<W: Write> TransferWriter<W> {
         })
     }
 
-    /// Writes an item. Namespaces, users, roles and permissions wait for [`TransferWriter::finish`].
+    /// Writes an item. Namespaces, users, roles and permissions are deferred until [`TransferWriter::finish`].
     ///
     /// # Errors
     /// The file cannot be written.
@@ -120,7 +120,7 @@ impl<W: Write> TransferWriter<W> {
         }))
     }
 
-    /// Writes the namespaces and users, and returns what became of each.
+    /// Writes the namespaces and users, and returns the result for each.
     ///
     /// # Errors
     /// The file cannot be written.
@@ -163,7 +163,8 @@ impl<W: Write> TransferWriter<W> {
         Ok((self.out, done))
     }
 
-    /// Writes a namespace. r-nacos only renames those that it knows, so the record must follow one that is in the namespace.
+    /// Writes a namespace. r-nacos only renames namespaces that it already knows, so this record must come after a
+    /// record in that namespace.
     fn namespace(&mut self, it: item::Namespace) -> io::Result<Written> {
         let lost = if it.description.is_empty() {
             Vec::new()
@@ -246,7 +247,8 @@ fn left(what: String, why: &str) -> Left {
     }
 }
 
-/// The versions of a config, of which the newest has its content. r-nacos adds none for a publish without a change.
+/// The versions of a config; the newest has the current content. r-nacos adds no version for a publish that changes
+/// nothing.
 fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
     let mut versions: Vec<Version> = Vec::new();
     let mut add = |content: &str, at_ms: i64, user: &str| {
@@ -260,12 +262,12 @@ fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
         }
     };
     for (index, change) in config.history.iter().enumerate() {
-        // The text that an update has published stands in the change after it.
+        // The content that an update published is stored in the next change.
         let published = match (change.operation, config.history.get(index + 1)) {
             (Operation::Insert, _) => &change.content,
             (Operation::Delete, _) => continue,
             (Operation::Update, None) => &config.content,
-            // Also in an insertion: an import publishes the newest version once more.
+            // This also applies if the next change is an insert, because an import republishes the newest version.
             (Operation::Update, Some(next)) => &next.content,
         };
         add(published, change.at_ms, &change.user);

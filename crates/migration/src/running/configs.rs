@@ -1,4 +1,4 @@
-//! The configs of a running server, with their variants.
+//! Reads the configs of a running server, with their gray versions.
 
 use client::{ClientError, is_cipher};
 
@@ -34,13 +34,13 @@ impl Reader<'_> {
         }
     }
 
-    /// Hands over a config and its variants. Returns the number of variants.
+    /// Emits a config and its gray versions. Returns the number of gray versions.
     async fn config(&mut self, name: Name) -> Result<usize> {
         let (config, was_decrypted) = match self.stored(&name).await {
             Ok(Some(read)) => read,
-            // It was deleted since.
+            // The config was deleted after it was listed.
             Ok(None) => return Ok(0),
-            // Nacos lists configs with names that it refuses to read, such as those with blanks.
+            // Nacos lists configs whose names it rejects on read, such as names with spaces.
             Err(ClientError::Refused(why) | ClientError::Conflict(why)) => {
                 if is_cipher(&name.name) {
                     self.notice(Topic::LeftEncrypted, &name).await?;
@@ -67,7 +67,7 @@ impl Reader<'_> {
         let variants = variants.unwrap_or_default();
         let count = variants.len();
         for mut it in variants {
-            // Not every version tells the MD5 of a variant, which shows whether it was decrypted.
+            // Some server versions do not return the MD5 of a gray version, which would show whether it was decrypted.
             if it.config.is_decrypted || was_decrypted {
                 let what = format!("variant {} of {name}", it.name);
                 if !self.decrypts {
@@ -84,7 +84,7 @@ impl Reader<'_> {
         Ok(count)
     }
 
-    /// The variants of a config; `None` if the server does not tell them.
+    /// The gray versions of a config; `None` if the server does not expose them.
     async fn variants(&mut self, name: &Name) -> Result<Option<Vec<client::Variant>>> {
         if self.kind == Kind::RNacos {
             return Ok(None);
@@ -99,7 +99,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A config as it is wanted, and whether the server decrypts it for operators.
+    /// Returns a config in the requested form, and whether the server decrypts it for operators.
     async fn stored(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
         let mut attempt = 1;
         loop {

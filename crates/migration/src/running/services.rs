@@ -1,4 +1,4 @@
-//! The services of a running server: their settings, and their persistent instances.
+//! Reads the services of a running server: their settings and their persistent instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ impl Reader<'_> {
                 Err(SourceError::Client(ClientError::Refused(why))) => {
                     self.hand(Left::failed(format!("service {name}"), why)).await?;
                 }
-                // It was removed since.
+                // The service was removed after it was listed.
                 Err(SourceError::Client(ClientError::NotFound(_))) => {}
                 read => read?,
             }
@@ -78,7 +78,7 @@ impl Reader<'_> {
     }
 }
 
-/// What Nacos does for a service, and this server may not.
+/// Notice topics for Nacos features that the service uses and rnacos may not provide.
 fn topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
     let mut topics = BTreeSet::new();
     for instance in persistent {

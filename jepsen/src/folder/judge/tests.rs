@@ -1,4 +1,4 @@
-//! The judge accepts each permitted behaviour, and rejects each wrong one.
+//! Tests that the checker accepts every permitted behaviour and rejects every incorrect one.
 
 use super::*;
 use crate::folder::case::{ERRORS, Place};

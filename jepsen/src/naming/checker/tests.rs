@@ -4,7 +4,7 @@ use super::super::record::End;
 use super::*;
 use crate::chaos::history::{Broken, FaultSpan};
 
-/// A record of one service on three nodes that a test creates step by step. Times are in milliseconds.
+/// Builds a record of one service on three nodes. Times are in milliseconds.
 struct Made(Record);
 
 const MS: Micros = 1_000;
@@ -129,7 +129,7 @@ fn a_node_that_showed_it_and_does_not_any_more_has_lost_it() {
     // Neither a cut link nor the death of another node excuses the loss.
     lost(Made::new().broken(Broken::Cut(0, 1), 3000, 4050)).fails("loss");
     lost(Made::new().broken(Broken::Dead(0), 3000, 4050)).fails("loss");
-    // The death of the node itself does. It may lack the instance until the links are healed.
+    // A crash of the node itself does excuse it. The node may be missing the instance until the links are healed.
     lost(Made::new().broken(Broken::Dead(1), 3000, 3990)).passes();
 }
 
@@ -160,7 +160,7 @@ fn who_is_not_kept_may_vanish() {
             .lists(1, None, 20_000, 20_500)
     };
     made(20_000).fails("loss");
-    // No beat was acknowledged for ten seconds.
+    // No heartbeat was acknowledged for ten seconds.
     made(9000).passes();
 }
 
@@ -198,7 +198,7 @@ fn a_started_node_does_not_list_nobody_where_several_were() {
     };
     // All nodes died, so no other node could return the instances. An empty list is still an error.
     made(3, 6500).fails("empty");
-    // An instance whose client ends it later must still be listed.
+    // An instance that its client removes later must still be listed.
     made(3, 6500).ends(1, Ending::Died, 9000).fails("empty");
     made(2, 6500).passes();
     made(3, 13_000).passes();
@@ -224,7 +224,7 @@ fn a_broken_connection_is_demanded_if_its_node_died() {
     };
     made(true).fails("loss");
     made(false).passes();
-    // The client wanted the instance to end afterwards.
+    // The client tried to remove the instance afterwards.
     made(true)
         .registered(2, Way::Grpc, 4100)
         .ends(2, Ending::Died, 4200)
@@ -244,13 +244,13 @@ fn what_was_forgotten_and_comes_back_is_a_ghost() {
     ghost(Made::new()).fails("ghost");
     // A request with an unknown outcome may have registered the instance again.
     ghost(Made::new().doubt(1500)).passes();
-    // Another node answered a beat shortly before. If the two nodes are disconnected, its record may have the higher
-    // stamp.
+    // Another node acknowledged a heartbeat shortly before. If the two nodes are disconnected, its record may have the
+    // higher stamp.
     ghost(Made::new()).beats(1, 1980, 1990).passes();
     ghost(Made::new()).beats(1, 1900, 1910).fails("ghost");
     // The client may be registering again.
     ghost(Made::new()).registered(2, Way::Http, 2950).passes();
-    // The node may have started with records of a node that lacks the deregistration, or the tombstone was lost with
+    // The node may have started with records from a node that missed the deregistration, or the tombstone was lost with
     // its node.
     ghost(Made::new().broken(Broken::Dead(1), 2950, 2990)).passes();
     ghost(Made::new().broken(Broken::Dead(0), 2500, 2990)).passes();
@@ -280,7 +280,7 @@ fn what_died_does_not_come_back_after_a_quiet_time() {
             .lists(1, None, 3000, lacked_until)
             .lists(1, Some(1), lacked_until, lacked_until + 200)
     };
-    // The node may have lacked the instance only because of the cut link.
+    // The node may have been missing the instance only because of the cut link.
     made(8000).passes();
     made(30_000).fails("ghost");
     made(30_000).doubt(1900).passes();
@@ -339,7 +339,7 @@ fn stamps_never_fall_and_rise_with_every_change() {
     with([6, 5], [1, 1]).fails("stamp");
     assert!(!with([5, 5], [1, 2]).found().is_empty());
     assert!(!with([6, 5], [1, 2]).found().is_empty());
-    // The two requests overlapped, so either answer may be the newer one.
+    // The two requests overlapped, so either response may be the newer one.
     let mut beside = with([6, 5], [1, 1]);
     beside.0.seen[1].asked = 2 * MS;
     beside.passes();

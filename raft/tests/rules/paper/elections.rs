@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Paper §5.1: a leader that hears of a higher term steps down.
+/// Paper §5.1: a leader that sees a higher term steps down.
 #[test]
 fn leader_steps_down_at_a_higher_term() {
     let mut node = Lone::leading();
@@ -21,8 +21,8 @@ fn leader_steps_down_at_a_higher_term() {
     );
 }
 
-/// Paper §5.1: requests of an older term are rejected; the sender is told the term (R7: a node of a
-/// higher term that said nothing would be stuck beside a leader of a lower one for ever).
+/// Paper §5.1: requests from an older term are rejected, and the response carries the current term (R7: otherwise a
+/// node with a higher term could never rejoin a leader with a lower one).
 #[test]
 fn an_outdated_leader_is_told_the_term() {
     let mut node = Lone::new();
@@ -35,8 +35,8 @@ fn an_outdated_leader_is_told_the_term() {
     assert_eq!(node.status().leader, Some(NodeId(2)));
 }
 
-/// Paper §5.2, thesis §9.6: a follower that hears no leader asks whether it would win, and raises no
-/// term before a quorum says so.
+/// Paper §5.2, thesis §9.6: a follower without leader contact starts a pre-vote, and increments its term only after a
+/// quorum has granted it.
 #[test]
 fn pre_vote_raises_no_term() {
     let mut node = Lone::new();
@@ -51,7 +51,7 @@ fn pre_vote_raises_no_term() {
     assert!(node.queue().is_empty() && node.cluster.node(ME).disk.hard_state.term == Term(0));
 }
 
-/// Paper §5.2: timeouts are spread over election_ticks..2 * election_ticks and drawn anew.
+/// Paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each time.
 #[test]
 fn election_timeouts_are_spread() {
     let mut node = Lone::new();
@@ -68,7 +68,7 @@ fn election_timeouts_are_spread() {
     assert!(seen.len() >= 6, "only {seen:?}");
 }
 
-/// R1: vote requests leave after the own vote is durable, and the own vote counts only then.
+/// R1: a candidate sends vote requests, and counts its own vote, only after that vote is durable.
 #[test]
 fn vote_requests_wait_for_the_own_vote() {
     let mut node = Lone::new();
@@ -112,8 +112,8 @@ fn vote_requests_wait_for_the_own_vote() {
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
-/// Paper §9.3 (time of a broadcast far below the timeout): a candidate whose disk is slow waits for its
-/// own vote before it counts the time for answers; asking in ever new terms would only lengthen the outage.
+/// Paper §9.3 (broadcast time far below the election timeout): a candidate with a slow disk starts its election timer
+/// only after its own vote is durable. Campaigning in ever higher terms would only prolong the outage.
 #[test]
 fn a_candidate_with_a_slow_disk_does_not_stand_again() {
     let mut node = Lone::new();
@@ -134,7 +134,7 @@ fn a_candidate_with_a_slow_disk_does_not_stand_again() {
     );
 }
 
-/// R1: a vote is told only once it is durable, in the very write that holds it.
+/// R1: a vote response is sent only after the write that contains the vote is durable.
 #[test]
 fn a_vote_waits_for_the_disk() {
     let mut node = Lone::new();
@@ -146,7 +146,7 @@ fn a_vote_waits_for_the_disk() {
     assert_eq!(granted(&node.said()), [(2, true)]);
 }
 
-/// Paper §5.2: one vote per term, first come first served; the same candidate may ask again.
+/// Paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
 #[test]
 fn one_vote_per_term() {
     let mut node = Lone::new();
@@ -168,8 +168,8 @@ fn a_vote_survives_a_crash() {
     assert_eq!(granted(&node.said()), [(3, false)]);
 }
 
-/// Paper §5.4.1: the vote is refused to a candidate whose log is less up-to-date: an older last term,
-/// or the same and shorter.
+/// Paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same last
+/// term and fewer entries.
 #[test]
 fn voters_refuse_logs_behind_their_own() {
     let cases = [
@@ -189,7 +189,7 @@ fn voters_refuse_logs_behind_their_own() {
     }
 }
 
-/// Paper §5.2: a candidate that hears of a leader of its term follows it.
+/// Paper §5.2: a candidate that discovers a leader of its own term becomes a follower.
 #[test]
 fn a_candidate_yields_to_the_leader_of_its_term() {
     let mut node = Lone::new();
@@ -214,7 +214,7 @@ fn a_candidate_yields_to_the_leader_of_its_term() {
     );
 }
 
-/// Thesis §4.2.3: who hears a leader neither votes for another nor takes over its term.
+/// Thesis §4.2.3: a node with recent leader contact neither votes for a candidate nor adopts its term.
 #[test]
 fn a_live_leader_is_not_voted_against() {
     let mut node = Lone::new();
@@ -243,7 +243,7 @@ fn a_live_leader_is_not_voted_against() {
     assert_eq!(node.status().term, Term(1));
 }
 
-/// Thesis §3.10: unless the leader itself asked for the election.
+/// Thesis §3.10: a vote is granted despite recent leader contact if the leader requested the election.
 #[test]
 fn a_transfer_passes_a_live_leader() {
     let mut node = Lone::new();
@@ -261,7 +261,7 @@ fn a_transfer_passes_a_live_leader() {
     assert_eq!(granted(&node.said()), [(3, true)]);
 }
 
-/// Thesis §6.2: a leader that no quorum answers for an election timeout steps down.
+/// Thesis §6.2: a leader steps down if no quorum responds within an election timeout.
 #[test]
 fn a_leader_without_a_quorum_steps_down() {
     let mut node = Lone::leading();
@@ -275,7 +275,7 @@ fn a_leader_without_a_quorum_steps_down() {
     assert_eq!(node.status().term, Term(1));
 }
 
-/// R47: a node that was told of no cluster neither campaigns nor votes.
+/// R47: a node without a membership neither campaigns nor votes.
 #[test]
 fn an_empty_node_neither_campaigns_nor_votes() {
     let mut cluster = Cluster::new(&[1], small_config());
@@ -297,7 +297,7 @@ fn an_empty_node_neither_campaigns_nor_votes() {
     assert_eq!(granted(&replies), [(2, false)]);
 }
 
-/// A lone voter does not wait for an election timeout.
+/// A single voter does not wait for an election timeout.
 #[test]
 fn a_lone_voter_leads_at_the_first_tick() {
     let mut cluster = Cluster::new(&[1], small_config());
@@ -306,7 +306,8 @@ fn a_lone_voter_leads_at_the_first_tick() {
     assert_eq!((status.role, status.applied), (RoleKind::Leader, Index(1)));
 }
 
-/// Thesis §3.10: the target of a transfer campaigns at once, without pre-vote, and says why.
+/// Thesis §3.10: the target of a transfer campaigns immediately, without a pre-vote, and flags its requests as a
+/// transfer.
 #[test]
 fn timeout_now_starts_an_election_at_once() {
     let mut node = Lone::new();

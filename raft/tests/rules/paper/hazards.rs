@@ -1,4 +1,4 @@
-//! Hazards of real disks, restarts and limits, by their number in the design.
+//! Hazards of real disks, restarts and limits, numbered as in the design.
 
 use super::*;
 use raft::{Cleared, Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal};
@@ -10,8 +10,8 @@ fn echo(round: u64) -> Body {
     })
 }
 
-/// R13: an acknowledgement of the own disk for an entry that was overwritten meanwhile counts for
-/// nothing, although an entry of the same index (and term) is there.
+/// R13: a write completion for an entry that has since been overwritten is ignored, even if the log contains an entry
+/// with the same index and term again.
 #[test]
 fn a_late_completion_does_not_prove_what_was_overwritten() {
     let mut node = Lone::new();
@@ -26,7 +26,7 @@ fn a_late_completion_does_not_prove_what_was_overwritten() {
     assert_eq!(node.status().durable, Index(3));
 }
 
-/// R30: a node that was wiped comes back under its id; nothing it says counts as the member's.
+/// R30: a wiped node returns with the same ID. None of its messages count as messages from the member.
 #[test]
 fn another_incarnation_is_another_node() {
     let mut node = Lone::leading();
@@ -54,9 +54,9 @@ fn another_incarnation_is_another_node() {
     );
 }
 
-/// R30, the other side: a voter that lags behind the removal and the new membership of a node knows its
-/// earlier incarnation only. As a candidate the node is judged by its log, or with the third voter away
-/// neither could ever be elected: the one is refused as a stranger, the other for its shorter log.
+/// R30, the converse: a voter that has missed the removal and re-addition of a node knows only its earlier incarnation.
+/// It must still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
+/// elected: one would be rejected as unknown, the other for its shorter log.
 #[test]
 fn a_candidate_of_another_incarnation_is_judged_by_its_log() {
     let mut node = Lone::new();
@@ -83,8 +83,8 @@ fn a_candidate_of_another_incarnation_is_judged_by_its_log() {
     assert_eq!(granted(&node.said()), [(2, false), (2, true)]);
 }
 
-/// R23: a member without room is asked for its snapshot again after a while, not at each refusal: the two
-/// would talk as fast as the network goes.
+/// R23: the leader queries the snapshot progress of a member with a full disk after a delay, not after each rejection.
+/// Otherwise the two would exchange messages in a tight loop.
 #[test]
 fn a_full_member_is_not_flooded_with_questions() {
     let mut node = Lone::leading();
@@ -116,7 +116,7 @@ fn a_full_member_is_not_flooded_with_questions() {
     assert_eq!(questions(&mut node), 1);
 }
 
-/// R40: terms that descend along the log are no honest leader's, wherever the message hides them.
+/// R40: a correct leader never sends terms that decrease along the log, in any part of a message.
 #[test]
 fn terms_that_descend_have_no_effect() {
     let mut node = Lone::new();
@@ -153,7 +153,7 @@ fn terms_that_descend_have_no_effect() {
     assert_eq!(node.status().last, Index(9));
 }
 
-/// R40: a membership that contradicts itself could be neither stored nor passed on.
+/// R40: an inconsistent membership could be neither stored nor forwarded.
 #[test]
 fn a_snapshot_with_an_impossible_membership_has_no_effect() {
     let mut unknown_voter = cluster::voters(&[1, 2, 3]);
@@ -196,7 +196,7 @@ fn a_snapshot_with_an_impossible_membership_has_no_effect() {
     }
 }
 
-/// R40: an entry that the log holds is not looked at again, unless it comes behind one that replaces it.
+/// R40: an entry that is already in the log is not validated again, unless it follows a conflicting entry.
 #[test]
 fn what_stands_behind_a_conflict_is_looked_at() {
     let mut node = Lone::new();
@@ -225,7 +225,7 @@ fn what_stands_behind_a_conflict_is_looked_at() {
     }
 }
 
-/// Replies of an earlier boot speak of a disk that may have lost something since.
+/// Replies from an earlier boot describe a disk that may have lost data since.
 #[test]
 fn replies_of_earlier_boots_are_ignored() {
     let mut node = Lone::leading();
@@ -251,8 +251,8 @@ fn replies_of_earlier_boots_are_ignored() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Rule 5 of the log: a suspect counts for nothing, its match starts anew, and it is cleared only when it
-/// holds what the leader had as its last when it learned of the suspicion (R43).
+/// Log rule 5: a suspect member does not count towards a quorum, and its match index is reset. It is cleared only when
+/// it has the entry that was the leader's last when the leader learned of the suspicion (R43).
 #[test]
 fn a_suspect_counts_again_only_after_it_is_refilled() {
     let mut node = Lone::leading();
@@ -300,7 +300,7 @@ fn a_suspect_counts_again_only_after_it_is_refilled() {
     );
 }
 
-/// A suspect neither votes nor campaigns, and (R51) a restart does not change that.
+/// A suspect member neither votes nor campaigns, even after a restart (R51).
 #[test]
 fn a_suspect_neither_votes_nor_campaigns() {
     let mut node = Lone::new();
@@ -315,7 +315,8 @@ fn a_suspect_neither_votes_nor_campaigns() {
     assert_eq!(granted(&node.said()), [(2, false)]);
 }
 
-/// A suspicion is lifted by its name and boot only, and only once that is durable.
+/// A suspicion is cleared only by a message with the matching suspicion number and boot, and only once the change is
+/// durable.
 #[test]
 fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
     let mut node = Lone::new();
@@ -363,7 +364,7 @@ fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
     );
 }
 
-/// R16: after a restart the state machine is fed from where it stands.
+/// R16: after a restart, applying resumes at the state machine's applied index.
 #[test]
 fn applying_goes_on_where_the_state_machine_stands() {
     let mut cluster = Cluster::new(&[1], small_config());
@@ -385,8 +386,8 @@ fn applying_goes_on_where_the_state_machine_stands() {
     assert_eq!(state, [2, 3]);
 }
 
-/// R39, R19: what is too large or too much is refused at once, and definitely; an empty pipeline lets
-/// the largest entry through.
+/// R39, R19: proposals over a size or count limit are rejected immediately and definitely. An empty pipeline accepts an
+/// entry of the maximum size.
 #[test]
 fn limits_refuse_at_once() {
     let mut node = Lone::leading();
@@ -415,8 +416,8 @@ fn limits_refuse_at_once() {
     assert!(propose(&mut node, 512).contains("is "));
 }
 
-/// R18: a proposal that reaches a node that does not lead is refused definitely; the refusal comes out
-/// where it was proposed.
+/// R18: a proposal forwarded to a non-leader is definitely rejected, and the rejection is reported on the proposing
+/// node.
 #[test]
 fn a_forward_to_a_node_that_does_not_lead_is_refused() {
     let mut node = Lone::new();
@@ -436,7 +437,7 @@ fn a_forward_to_a_node_that_does_not_lead_is_refused() {
     assert_eq!(node.happened(), ["1 proposal 5 refused: no leader is known"]);
 }
 
-/// R40: terms that cannot be honest have no effect.
+/// R40: implausible terms are ignored.
 #[test]
 fn absurd_terms_have_no_effect() {
     let mut node = Lone::leading();
@@ -449,8 +450,8 @@ fn absurd_terms_have_no_effect() {
     );
 }
 
-/// R23: without a quorum that has room nothing is appended that is not essential; a follower that is
-/// critically full takes nothing.
+/// R23: unless a quorum has free space, only essential entries are appended. A follower with critically low space
+/// accepts no entries.
 #[test]
 fn a_quorum_without_room_refuses_at_once() {
     let mut node = Lone::leading();
@@ -500,7 +501,7 @@ fn a_quorum_without_room_refuses_at_once() {
     );
 }
 
-/// Settings that could never let the largest entry through are refused.
+/// Settings whose windows are too small for an entry of the maximum size are rejected.
 #[test]
 fn windows_hold_two_of_the_largest_entry() {
     let mut config = Config {
@@ -518,9 +519,8 @@ fn windows_hold_two_of_the_largest_entry() {
     assert!(Raft::new(config, identity, raft::Recovered::default(), 1).is_ok());
 }
 
-/// A leader that is heard by a quorum whose disks take nothing leads on and never commits its no-op; before
-/// that it may give no reader an index (R4). The reader is told in time, and does not stay behind as one
-/// more of those that will fill the queue.
+/// If a quorum responds to heartbeats but its disks accept no writes, the leader stays in office but never commits its
+/// no-op, so it cannot return a read index (R4). Reads must then fail in time instead of filling up the queue.
 #[test]
 fn readers_are_told_when_the_no_op_cannot_be_committed() {
     let mut node = Lone::new();
@@ -548,8 +548,8 @@ fn readers_are_told_when_the_no_op_cannot_be_committed() {
     assert_eq!(told.1, [(3, vec![ReadId(8)], refused)]);
 }
 
-/// R15: what arrived damaged is forgotten before its last piece counts as durable: the log is not restarted
-/// after it, and the leader's next piece is answered by "nothing is here", so that it begins anew.
+/// R15: a snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not reset to
+/// it, and the response to the leader's next chunk reports no progress, so that the transfer restarts.
 #[test]
 fn a_snapshot_that_arrived_damaged_is_fetched_again() {
     let mut node = Lone::new();

@@ -1,10 +1,10 @@
-//! Disks that went back: a log that came back shorter than it had been acknowledged, folders replaced by
-//! older copies, and what differs afterwards.
+//! Disk rollbacks: logs that lost acknowledged entries, data directories replaced by older copies, and the resulting
+//! conflicts.
 
 use super::*;
 use raft::{Conflict, Heartbeat, Held, ReadId};
 
-/// A node with "a" and "b" committed in term 1, which hears of a leader of term 5.
+/// A node that has committed "a" and "b" in term 1, and is contacted by a leader of term 5.
 fn with_two_committed() -> Lone {
     let mut node = Lone::new();
     node.hear(2, 1, append(&[1, 1], 0, 2));
@@ -13,8 +13,8 @@ fn with_two_committed() -> Lone {
     node
 }
 
-/// Only a disk that went back to an older state can bring this about, on one of the two sides. Nothing may
-/// be thrown away or acknowledged, and it must be known.
+/// A conflict with a committed entry can only arise if the disk of one of the two nodes was rolled back. The node must
+/// neither discard nor acknowledge entries, and must report the conflict.
 #[test]
 fn a_conflict_with_what_is_committed_is_told() {
     let found = |index, leader_term| {
@@ -25,12 +25,12 @@ fn a_conflict_with_what_is_committed_is_told() {
             leader: NodeId(3),
         })
     };
-    // The first new entry of the leader stands where another is committed.
+    // The leader's first new entry has the index of a different committed entry.
     let mut node = with_two_committed();
     node.hear(3, 5, append(&[1, 5], 1, 0));
     assert_eq!(node.status().conflict, found(2, 5));
     assert!(node.said().is_empty());
-    // The leader asks whether the logs meet there.
+    // The leader probes whether the logs match at that index.
     let mut node = with_two_committed();
     node.hear(3, 5, append(&[1, 3, 5], 2, 0));
     assert_eq!(node.status().conflict, found(2, 3));
@@ -39,7 +39,7 @@ fn a_conflict_with_what_is_committed_is_told() {
         (node.status().last, node.status().committed),
         (Index(2), Index(2))
     );
-    // Below the base only the order of terms tells.
+    // Below the log base, only the order of terms reveals a conflict.
     let mut node = with_two_committed();
     node.cluster.step(ME, Input::Compact(Index(2)));
     assert_eq!(node.status().base, Index(2));
@@ -48,8 +48,8 @@ fn a_conflict_with_what_is_committed_is_told() {
     assert!(node.said().is_empty());
 }
 
-/// While it stands the node neither reads by that leader's indices nor lets a snapshot take the place of
-/// what may be the only copy of an acknowledged write. A leader whose log is the same settles it.
+/// During a conflict, the node neither serves reads at that leader's indices nor lets a snapshot replace what may be
+/// the only copy of an acknowledged write. A leader with a matching log resolves the conflict.
 #[test]
 fn a_conflict_stands_until_the_logs_are_the_same() {
     let mut node = with_two_committed();
@@ -82,7 +82,7 @@ fn a_conflict_stands_until_the_logs_are_the_same() {
     assert_eq!(node.status().last, Index(3));
 }
 
-/// Takes the end of a log away so that the storage cannot know: its mark went back, too.
+/// Truncates a log so that the storage cannot detect it: the mark is rolled back too.
 fn restart_shorter(cluster: &mut Cluster, id: u64, last: usize) {
     cluster.crash(id);
     cluster.restart(id, |disk, _| {
@@ -102,8 +102,8 @@ fn three_with_four_entries() -> Cluster {
     cluster
 }
 
-/// R53: the same leader leads on. It must not believe what the follower had acknowledged before; the follower
-/// makes itself suspect, is refilled and counts again.
+/// R53: the leader has not changed, but must not rely on the follower's earlier acknowledgements. The follower declares
+/// itself suspect, is refilled, and counts again.
 #[test]
 fn a_log_that_came_back_shorter_is_refilled() {
     let mut cluster = three_with_four_entries();
@@ -120,7 +120,7 @@ fn a_log_that_came_back_shorter_is_refilled() {
     assert_eq!(cluster.node(3).raft.status().last, Index(4));
     assert_eq!(cluster.node(3).raft.status().suspicion, None);
     assert_eq!(cluster.node(3).disk.suspicion, None);
-    // So two of three are enough again.
+    // So two of three nodes form a quorum again.
     cluster.crash(2);
     cluster.propose(1, &["x"]);
     cluster.pass(40);
@@ -128,7 +128,7 @@ fn a_log_that_came_back_shorter_is_refilled() {
     assert_eq!((leader.last, leader.committed), (Index(5), Index(5)));
 }
 
-/// R53: what was acknowledged before a restart does not count until it is acknowledged again.
+/// R53: an entry acknowledged before a restart does not count until it is acknowledged again.
 #[test]
 fn a_match_is_proved_anew_in_each_boot() {
     let mut node = Lone::leading();
@@ -168,7 +168,7 @@ fn a_match_is_proved_anew_in_each_boot() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// R53: a follower knows by itself that it lacks what it has acknowledged, in whatever order messages come.
+/// R53: a follower detects that it has lost acknowledged entries, regardless of message order.
 #[test]
 fn a_follower_that_lacks_what_it_acknowledged_is_suspect() {
     let heartbeat = |incarnation: u64, entry: EntryId| {
@@ -189,7 +189,7 @@ fn a_follower_that_lacks_what_it_acknowledged_is_suspect() {
         (10, id(2, 3), true),
         (10, id(0, 3), true),
         (10, id(1, 2), true),
-        // Another life of this node id has acknowledged it.
+        // Acknowledged by another incarnation of this node ID.
         (11, id(2, 3), false),
     ] {
         let mut node = Lone::new();
@@ -201,8 +201,8 @@ fn a_follower_that_lacks_what_it_acknowledged_is_suspect() {
     }
 }
 
-/// R30: boots are counted anew in each incarnation. This node learns from a snapshot that a member was
-/// replaced; the new one is believed although the old one had been started more often.
+/// R30: boot numbers restart in each incarnation. This node learns from a snapshot that a member was replaced, and
+/// accepts messages from the new member although the old one had a higher boot number.
 #[test]
 fn boots_of_a_replaced_member_are_forgotten() {
     let mut node = Lone::new();
@@ -247,8 +247,8 @@ fn boots_of_a_replaced_member_are_forgotten() {
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
-/// R32: a folder that was replaced by an older copy may end with an entry that was never committed. What the
-/// leader believes this node to hold does not make it so.
+/// R32: a data directory that was replaced by an older copy may end with an entry that was never committed. So the node
+/// cannot rely on the leader's view of its log.
 #[test]
 fn a_suspect_takes_no_commit_index_from_heartbeats() {
     let mut node = Lone::new();

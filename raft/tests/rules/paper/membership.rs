@@ -1,5 +1,5 @@
-//! Membership: thesis §4.1-4.3, with the correction of 2015 (no change before an entry of the own term
-//! is committed).
+//! Membership changes: thesis §4.1-4.3, with the 2015 correction (no change before the leader has committed an entry of
+//! its current term).
 
 use super::*;
 use crate::cluster::{describe_configuration, member, voters};
@@ -31,7 +31,7 @@ fn no_change_before_the_no_op_is_committed() {
     assert_eq!(refusal(&mut node), Some(Refusal::TermNotCommitted.to_string()));
 }
 
-/// R5: one change at a time; the first is over when its last configuration is committed.
+/// R5: one change at a time. A change is complete when its last configuration is committed.
 #[test]
 fn changes_do_not_overlap() {
     let mut node = Lone::leading();
@@ -52,8 +52,8 @@ fn changes_do_not_overlap() {
     assert_eq!(refusal(&mut node), None);
 }
 
-/// Thesis §4.1: a configuration is in force once it is appended, on the follower too, and (R5) no longer
-/// once it is truncated.
+/// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its entry
+/// is truncated (R5).
 #[test]
 fn a_membership_is_rolled_back_with_its_entry() {
     let mut node = Lone::new();
@@ -71,7 +71,7 @@ fn a_membership_is_rolled_back_with_its_entry() {
     assert_eq!(node.status().configuration, voters(&[1, 2, 3]));
 }
 
-/// Thesis §4.3: while joint, majorities of both sets decide.
+/// Thesis §4.3: a joint configuration requires majorities of both voter sets.
 #[test]
 fn a_joint_membership_needs_both_majorities() {
     let mut node = Lone::leading();
@@ -90,7 +90,7 @@ fn a_joint_membership_needs_both_majorities() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Thesis §4.2.2: a leader that is not in the new membership leads until that is committed.
+/// Thesis §4.2.2: a leader that is not in the new membership remains the leader until that membership is committed.
 #[test]
 fn a_removed_leader_steps_down_after_the_commit() {
     let mut node = Lone::leading();
@@ -120,8 +120,8 @@ fn a_removed_leader_steps_down_after_the_commit() {
     );
 }
 
-/// Thesis §4.2.1: a learner counts for nothing until it has caught up within a round; then the leader of
-/// the term promotes it by a logged change.
+/// Thesis §4.2.1: a learner does not count towards a quorum. Once it has caught up within one round, the leader
+/// promotes it with a membership change.
 #[test]
 fn a_learner_is_promoted_once_it_has_caught_up() {
     let mut node = Lone::leading();
@@ -135,7 +135,7 @@ fn a_learner_is_promoted_once_it_has_caught_up() {
     );
 }
 
-/// A learner that needs longer than an election timeout for a round starts another one.
+/// A learner whose catch-up round takes longer than an election timeout starts another round.
 #[test]
 fn a_slow_learner_is_not_promoted() {
     let mut node = Lone::leading();
@@ -154,7 +154,8 @@ fn a_slow_learner_is_not_promoted() {
     );
 }
 
-/// R6: a learner that a candidate counts must be able to vote: its own log may be behind its promotion.
+/// R6: a learner must be able to vote for a candidate that counts it as a voter, because the learner's log may not
+/// contain its promotion yet.
 #[test]
 fn a_learner_votes_for_a_candidate_that_counts_it() {
     let mut cluster = Cluster::new(&[2, 3], small_config());
@@ -167,8 +168,7 @@ fn a_learner_votes_for_a_candidate_that_counts_it() {
     assert_eq!(granted(&node.said()), [(2, true)]);
 }
 
-/// Changes that contradict who is a member are refused with the reason; those that change nothing
-/// succeed.
+/// Changes that contradict the current membership are rejected with a reason. No-op changes succeed.
 #[test]
 fn contradictory_changes_are_refused() {
     let mut other = member(2);

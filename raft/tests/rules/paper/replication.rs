@@ -15,8 +15,8 @@ fn appends(said: &[(u64, Body)], to: u64) -> Vec<(u64, Vec<u64>, u64)> {
         .collect()
 }
 
-/// Paper §5.3: a leader starts with a no-op (paper §8), replicates, commits with a majority, applies, and
-/// tells the others at once.
+/// Paper §5.3: a leader starts with a no-op (paper §8), replicates it, commits it with a majority, applies it, and
+/// immediately announces the commit index.
 #[test]
 fn three_nodes_elect_replicate_and_apply() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
@@ -40,7 +40,7 @@ fn three_nodes_elect_replicate_and_apply() {
     }
 }
 
-/// Paper §5.3: the append is refused when the entry before it is not there; the answer skips whole
+/// Paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip entire
 /// terms.
 #[test]
 fn a_gap_or_another_term_before_is_refused() {
@@ -75,7 +75,7 @@ fn a_gap_or_another_term_before_is_refused() {
     assert_eq!(node.status().committed, Index(0));
 }
 
-/// Paper §5.3: entries that conflict are deleted with all that follow; the rest is appended.
+/// Paper §5.3: a conflicting entry and all that follow it are deleted, and the new entries are appended.
 #[test]
 fn conflicting_entries_give_way() {
     let mut node = Lone::new();
@@ -86,7 +86,7 @@ fn conflicting_entries_give_way() {
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
 }
 
-/// R12: an old append, late or twice, removes nothing.
+/// R12: a delayed or duplicated append removes no entries.
 #[test]
 fn an_old_append_truncates_nothing() {
     let mut node = Lone::new();
@@ -98,7 +98,7 @@ fn an_old_append_truncates_nothing() {
     assert_eq!(node.said(), [(2, accepted(2)), (2, accepted(3))]);
 }
 
-/// R12: an append from before a compaction neither harms nor asks for what is gone.
+/// R12: an append from before a compaction has no effect, and triggers no request for compacted entries.
 #[test]
 fn an_append_from_before_the_base_is_harmless() {
     let mut node = Lone::new();
@@ -112,7 +112,7 @@ fn an_append_from_before_the_base_is_harmless() {
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
-/// R2: an append is acknowledged after the sync, in the write that holds it.
+/// R2: an append is acknowledged only after the write that contains it is synced.
 #[test]
 fn follower_acks_only_after_sync() {
     let mut node = Lone::new();
@@ -137,7 +137,8 @@ fn follower_acks_only_after_sync() {
     assert_eq!(node.status().applied, Index(3));
 }
 
-/// Thesis §10.2.1, R2: the leader sends while its disk works, and counts itself only after its sync.
+/// Thesis §10.2.1, R2: the leader replicates in parallel with its own disk write, and counts itself only after its
+/// sync.
 #[test]
 fn leader_counts_itself_only_after_sync() {
     let mut node = Lone::leading();
@@ -173,8 +174,8 @@ fn followers_commit_without_the_leaders_disk() {
     assert_eq!(node.status().applied, Index(2));
 }
 
-/// Paper §5.4.2, figure 8, R3: an entry of an older term is not committed by counting, but by an entry
-/// of the own term above it.
+/// Paper §5.4.2, figure 8, R3: an entry of an older term is not committed by counting replicas, but only by committing
+/// a later entry of the current term.
 #[test]
 fn older_terms_commit_only_beneath_the_own() {
     let mut node = Lone::new();
@@ -194,7 +195,7 @@ fn older_terms_commit_only_beneath_the_own() {
     assert_eq!(node.status().committed, Index(3));
 }
 
-/// Thesis §10.2.2: appends are sent ahead of acknowledgements, up to the window (R14: it opens again).
+/// Thesis §10.2.2: appends are pipelined up to the window size (R14: the window reopens).
 #[test]
 fn appends_are_pipelined_within_the_window() {
     let mut node = Lone::leading();
@@ -222,7 +223,7 @@ fn appends_are_pipelined_within_the_window() {
     );
 }
 
-/// R14: the end of a pipeline is lost without a trace; the answer to a later heartbeat shows it.
+/// R14: the last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss.
 #[test]
 fn a_lost_append_is_found_by_the_next_heartbeat() {
     let mut node = Lone::leading();
@@ -254,7 +255,7 @@ fn a_lost_append_is_found_by_the_next_heartbeat() {
     assert_eq!(appends(&node.said(), 2), [(1, vec![2], 1)]);
 }
 
-/// Design: followers hear of a commit at once, alone if there is nothing else to send.
+/// Design: the leader announces a new commit index immediately, in a separate message if there is nothing else to send.
 #[test]
 fn the_commit_index_is_told_at_once() {
     let mut node = Lone::leading();
@@ -268,8 +269,8 @@ fn the_commit_index_is_told_at_once() {
     );
 }
 
-/// Design: a follower does not answer the news of a commit. It answers the same append when it comes again, because the
-/// leader then lacks the acknowledgement.
+/// Design: a follower does not respond to a commit announcement. It does respond to a retransmitted append, because the
+/// leader is then missing the acknowledgement.
 #[test]
 fn the_commit_index_is_not_acknowledged() {
     let mut node = Lone::new();
@@ -281,8 +282,8 @@ fn the_commit_index_is_not_acknowledged() {
     assert_eq!(node.said(), [(2, accepted(2))]);
 }
 
-/// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a round of heartbeats that was
-/// sent after it came.
+/// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a heartbeat round that started after the read
+/// arrived.
 #[test]
 fn a_read_waits_for_the_no_op_and_a_later_round() {
     let mut node = Lone::new();
@@ -330,7 +331,7 @@ fn a_read_waits_for_the_no_op_and_a_later_round() {
     );
 }
 
-/// Paper §7: a snapshot that the log already holds leaves the log as it is, with its tail.
+/// Paper §7: a snapshot whose last entry is already in the log leaves the log unchanged, including its tail.
 #[test]
 fn a_snapshot_never_removes_a_matching_tail() {
     let mut node = Lone::new();

@@ -1,10 +1,10 @@
-//! Snapshots on their way to a member, however long that takes.
+//! Snapshot transfers to a member, including very slow ones.
 
 use super::*;
 use raft::{Config, SnapshotChunk, SnapshotMeta, SnapshotReply};
 use std::collections::VecDeque;
 
-/// Cuts the log of node 1, whoever still needs it.
+/// Compacts the log of node 1, even if a member still needs the entries.
 fn cut(cluster: &mut Cluster, index: u64) {
     cluster.step(1, Input::KeepMax(0));
     cluster.step(1, Input::Compact(Index(index)));
@@ -12,8 +12,8 @@ fn cut(cluster: &mut Cluster, index: u64) {
     assert_eq!(cluster.node(1).raft.status().base, Index(index));
 }
 
-/// R15: while a snapshot is being made, writes go on and the log is cut all the time. It is not cut beyond
-/// the snapshot, which would otherwise be useless when it is there, and so would the next one.
+/// R15: writes and compactions continue while a snapshot is being created. The log must not be compacted beyond the
+/// snapshot. Otherwise this snapshot, and every later one, would be outdated on completion.
 #[test]
 fn the_log_waits_for_a_snapshot_that_is_being_made() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
@@ -36,13 +36,13 @@ fn the_log_waits_for_a_snapshot_that_is_being_made() {
     cluster.settle();
     let status = cluster.node(3).raft.status();
     assert_eq!((status.base, status.last), (Index(4), Index(7)));
-    // Nobody needs it any more.
+    // No member needs the entries any more.
     cluster.step(1, Input::Compact(Index(7)));
     assert_eq!(cluster.node(1).raft.status().base, Index(7));
 }
 
-/// R15: the log restarts only after the whole file is durable, the state machine is fed only after
-/// that, and the leader is told last.
+/// R15: the log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
+/// finally the leader is notified.
 #[test]
 fn a_snapshot_is_installed_in_order() {
     let mut node = Lone::new();
@@ -102,7 +102,7 @@ fn a_snapshot_is_installed_in_order() {
     assert_eq!(node.said().pop(), Some((2, Body::SnapshotReply(installed))));
 }
 
-/// Writes, and lets the log be cut to what is applied.
+/// Writes entries, and allows the log to be compacted up to the applied index.
 fn write_and_compact(cluster: &mut Cluster, texts: &[&str]) {
     cluster.propose(1, texts);
     cluster.settle();
@@ -110,8 +110,8 @@ fn write_and_compact(cluster: &mut Cluster, texts: &[&str]) {
     cluster.step(1, Input::Compact(applied));
 }
 
-/// Writes go on while a member puts a snapshot into its tables for sixty election timeouts. The log waits for
-/// it, so one install is enough; when the member has caught up the log is cut.
+/// Writes continue while a member takes sixty election timeouts to install a snapshot. The leader retains its log, so
+/// one installation is enough. The log is compacted when the member has caught up.
 #[test]
 fn a_long_install_is_done_once() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
@@ -142,7 +142,7 @@ fn a_long_install_is_done_once() {
     assert_eq!(leader.base, leader.last, "nobody needs the log any more");
 }
 
-/// Room on the disk is what bounds the log that is kept for a member.
+/// Free disk space limits how much log is retained for a member.
 #[test]
 fn a_log_that_grows_too_long_waits_for_nobody() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
@@ -171,14 +171,14 @@ fn a_log_that_grows_too_long_waits_for_nobody() {
     );
 }
 
-/// A link that carries one piece of a snapshot in so many ticks, one after the other, and everything else at
-/// once, as the lanes between nodes do.
+/// A link that delivers snapshot chunks sequentially, each after a fixed number of ticks, and all other messages
+/// immediately, like the lanes between real nodes.
 struct SlowLink {
     ticks_per_piece: u32,
     waiting: VecDeque<(NodeId, Message)>,
     busy_for: u32,
     pieces: u64,
-    /// The receiver does not say which piece it answers, like nodes of version 0.1.
+    /// The receiver's responses do not identify the chunk, as in version 0.1.
     is_receiver_old: bool,
 }
 
@@ -212,7 +212,8 @@ impl SlowLink {
     }
 }
 
-/// What a snapshot takes in pieces over such a link, and how many are carried.
+/// Transfers a snapshot over a slow link. Returns the number of chunks in the snapshot and the number of chunks
+/// transmitted.
 fn carry_snapshot(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
@@ -245,7 +246,7 @@ fn carry_snapshot(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
     (needed, link.pieces)
 }
 
-/// On a slow link a piece takes longer than an election timeout. That is no reason to send it again.
+/// On a slow link, a chunk takes longer than an election timeout. It must not be retransmitted for that reason.
 #[test]
 fn a_slow_link_carries_each_piece_once() {
     let Config { election_ticks, .. } = small_config();
@@ -265,8 +266,8 @@ fn a_slow_link_carries_each_piece_once() {
     }
 }
 
-/// A late answer sets the leader back to pieces that the member has long had. The next answer says how far the member
-/// really is, and the leader goes on from there.
+/// A delayed response rewinds the leader to chunks that the member already has. The next response reports the member's
+/// actual progress, and the leader continues from there.
 #[test]
 fn a_late_answer_does_not_end_a_snapshot() {
     let mut leader = Lone::leading();
@@ -319,7 +320,7 @@ fn restarted(id: u64) -> Sender {
     }
 }
 
-/// The pieces of a snapshot that left the node since the last call: the end of the snapshot and their offset.
+/// The snapshot chunks sent since the last call, each as the snapshot's last entry and the chunk's offset.
 fn pieces(leader: &mut Lone) -> Vec<(EntryId, u64)> {
     let said = leader.said().into_iter();
     said.filter_map(|(_, body)| match body {

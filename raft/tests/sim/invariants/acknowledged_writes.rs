@@ -1,5 +1,5 @@
-//! Every write that was answered is there at the end, on every member, and all members are equal
-//! (design, "The simulator": the phase without faults).
+//! At the end, every member has every acknowledged write, and all members are equal (design, "The simulator": the phase
+//! without faults).
 
 use raft::Index;
 
@@ -7,8 +7,8 @@ use super::super::machine::Machine;
 use super::state_machine_safety::History;
 use super::{Checked, Violation};
 
-/// At the end: a member's state against the history. The history holds every answered write by
-/// [`super::exactly_once`], and the state is the one of its index by [`super::state_machine_safety`].
+/// Compares a member's final state with the history. [`super::exactly_once`] ensures that the history contains every
+/// acknowledged write, and [`super::state_machine_safety`] that the state matches its applied index.
 pub(crate) fn check(history: &History, told: Index, member: raft::NodeId, machine: &Machine) -> Checked {
     let applied = machine.applied.id.index;
     if applied < told || applied != history.last() {

@@ -1,12 +1,12 @@
-//! A node raises its term only when a majority would vote for it, or the leader asked it to (thesis §9.6,
-//! R34): so a node that hears nobody, or is heard by nobody, cannot drive terms up and unseat a leader.
+//! A node increments its term only if a majority would vote for it, or the leader requested it (thesis §9.6, R34). So a
+//! node that cannot send or cannot receive messages cannot inflate terms and depose a leader.
 
 use raft::{Configuration, Term};
 
 use super::suspects_do_not_count::Grants;
 use super::{Checked, Roll, Uid, Violation};
 
-/// The node campaigns in `term`. `asked`: the term that a leader's order to start an election leads to.
+/// Checks a campaign in `term`. `asked` is the term that results from a leader's `TimeoutNow`.
 pub(crate) fn campaigns(
     roll: &Roll,
     configuration: &Configuration,

@@ -1,6 +1,6 @@
-//! Memberships change so that old and new majorities overlap (thesis §4.3), one change at a time, from
-//! the append on and back on truncation (R5), and not before the leader has committed an entry of its
-//! term (R4; the bug of single-server changes, raft-dev 2015).
+//! Memberships change one at a time, and so that old and new majorities overlap (thesis §4.3). A change takes effect
+//! when it is appended and is reverted on truncation (R5). A leader makes no change before it has committed an entry of
+//! its term (R4; the single-server change bug, raft-dev 2015).
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use raft::{Configuration, Entry, Index, Persist, SnapshotMeta, Term};
 use super::super::machine::decode_configuration;
 use super::{Checked, Violation};
 
-/// The memberships of one node's log as submitted, from its base on; the last one is in force.
+/// The memberships in a node's log since its base, including submitted writes. The last one is in effect.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Memberships {
     entries: Vec<(Index, Arc<Configuration>)>,
 }
 
 impl Memberships {
-    /// As found on the disk.
+    /// Creates the list from the memberships recovered from disk.
     pub(crate) fn recovered(found: &[(Index, Configuration)]) -> Memberships {
         let entries = found
             .iter()
@@ -26,17 +26,17 @@ impl Memberships {
         }
     }
 
-    /// In force; `None` while no membership is known.
+    /// The membership in effect; `None` if no membership is known.
     pub(crate) fn in_force(&self) -> Option<&Arc<Configuration>> {
         self.entries.last().map(|(_, configuration)| configuration)
     }
 
-    /// Where the one in force was appended.
+    /// Index of the membership in effect.
     pub(crate) fn index(&self) -> Index {
         self.entries.last().map_or(Index(0), |(index, _)| *index)
     }
 
-    /// The newest ones, newest first.
+    /// The newest memberships, newest first.
     pub(crate) fn newest(&self) -> impl Iterator<Item = &Configuration> {
         self.entries
             .iter()
@@ -45,14 +45,14 @@ impl Memberships {
             .map(|(_, configuration)| &**configuration)
     }
 
-    /// Every one that is remembered, oldest first.
+    /// All known memberships, oldest first.
     pub(crate) fn all(&self) -> Vec<(Index, Configuration)> {
         let all = self.entries.iter();
         all.map(|(index, configuration)| (*index, (**configuration).clone()))
             .collect()
     }
 
-    /// A write is submitted; its entries follow one by one in [`Memberships::append`].
+    /// Records a submitted write. Its entries are then passed to [`Memberships::append`] one by one.
     pub(crate) fn submit(&mut self, persist: &Persist) {
         if let Some(meta) = &persist.reset_to {
             self.reset(meta);
@@ -66,7 +66,7 @@ impl Memberships {
         self.entries = vec![(meta.last.index, Arc::new(meta.configuration.clone()))];
     }
 
-    /// A membership entry was appended. Returns the index of the one before it.
+    /// Records an appended membership entry. Returns the index of the previous one.
     pub(crate) fn append(&mut self, entry: &Entry) -> Result<Index, Violation> {
         let next = decode_configuration(&entry.payload);
         let before = self.index();
@@ -80,7 +80,7 @@ impl Memberships {
         Ok(before)
     }
 
-    /// What the core reports must be what its log says.
+    /// Checks that the membership reported by the core matches its log.
     pub(crate) fn reported(&self, configuration: &Configuration) -> Checked {
         if self
             .in_force()
@@ -93,8 +93,8 @@ impl Memberships {
     }
 }
 
-/// A leader appended a membership at the end of its log: the one before must be committed, and so must an
-/// entry of its own term.
+/// Checks a membership that a leader has appended: both the previous membership and an entry of the leader's term must
+/// be committed.
 pub(crate) fn appended_by_leader(
     term: Term,
     before: Index,
@@ -112,7 +112,7 @@ pub(crate) fn appended_by_leader(
     Ok(())
 }
 
-/// `next` may stand after `previous` in a log.
+/// Checks that `next` is a valid successor of `previous`.
 fn follows(previous: &Configuration, next: &Configuration) -> Checked {
     let legal = match (previous.outgoing.is_empty(), next.outgoing.is_empty()) {
         (true, true) => previous.voters.symmetric_difference(&next.voters).count() <= 1,

@@ -1,5 +1,5 @@
-//! A refusal is definite (design, R19: "overload definite and bounded"): what was refused and not sent
-//! again never takes effect.
+//! A rejection is definite (design, R19: "overload definite and bounded"): an operation that was rejected and not
+//! retried never takes effect.
 
 use super::{Checked, Violation, WordMap};
 
@@ -9,13 +9,13 @@ pub(crate) struct DefiniteRefusals {
 }
 
 impl DefiniteRefusals {
-    /// The client was told that the operation will never happen.
+    /// Records that the client received a definite rejection of the operation.
     pub(crate) fn refused(&mut self, stamp: u64, took_effect: bool) -> Checked {
         self.refused.insert(stamp, ());
         if took_effect { broken(stamp) } else { Ok(()) }
     }
 
-    /// An operation took effect.
+    /// Checks an operation that took effect.
     pub(crate) fn applied(&self, stamp: u64) -> Checked {
         if self.refused.contains_key(&stamp) {
             broken(stamp)

@@ -1,19 +1,19 @@
-//! No message promises what a power cut could take back (R1, R2, R52; Raft paper, figure 2 "updated on
-//! stable storage before responding"; design, rule 3). Checked as each message leaves, against the
-//! platter and not against what the core believes.
+//! No message acknowledges state that a power cut could lose (R1, R2, R52; Raft paper, figure 2 "updated on stable
+//! storage before responding"; design, rule 3). Each outgoing message is checked against stable storage, not against
+//! the core's view.
 
 use raft::{AppendReply, Body, EntryId, Index, Message, NodeId};
 
 use super::super::disk::Disk;
 use super::{Checked, Violation};
 
-/// `message` leaves the node with this disk, for `to`.
+/// Checks a message to `to` against the disk of its sender.
 pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) -> Checked {
     let kept = match &message.body {
         Body::Vote(request) => {
             let vote = disk.durable_vote();
             let voted = vote.term > request.term || (vote.term == request.term && vote.vote == Some(from));
-            // Whoever has an entry of the term asked for has lost to its leader meanwhile.
+            // A candidate that has an entry of the requested term has already lost the election to that term's leader.
             let is_over = vote.term > request.term || disk.durable_log().last().id.term >= request.term;
             voted && (is_over || holds(disk, request.last))
         }
@@ -22,7 +22,7 @@ pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) ->
             vote.term > reply.term || (vote.term == reply.term && vote.vote == Some(to))
         }
         Body::AppendReply(AppendReply::Accepted { matched }) => {
-            // A later term may have truncated what an older one was told.
+            // A later term may have truncated entries that were acknowledged in an earlier one.
             let term = disk.durable_vote().term;
             term > message.term || (term == message.term && reaches(disk, *matched))
         }

@@ -10,7 +10,7 @@ pub(crate) struct ElectionSafety {
 }
 
 impl ElectionSafety {
-    /// A node leads in a term, or speaks as if it did.
+    /// Records that a node is the leader of a term, or sends messages as its leader.
     pub(crate) fn leads(&mut self, uid: Uid, term: Term) -> Checked {
         let leader = *self.leaders.entry(term.0).or_insert(uid);
         if leader != uid {

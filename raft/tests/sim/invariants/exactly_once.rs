@@ -1,5 +1,5 @@
-//! An operation takes effect once, however often it was sent (R16, R17), and an operation that was
-//! answered as done has taken effect (R48; thesis §6.3).
+//! An operation takes effect at most once, however often it was sent (R16, R17), and an acknowledged operation has
+//! taken effect (R48; thesis §6.3).
 
 use raft::Index;
 
@@ -8,13 +8,13 @@ use super::{Checked, Violation, WordMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
-    /// Where each write of a client took effect, by its stamp.
+    /// Index at which each client write took effect, by stamp.
     effects: WordMap<u64, Index>,
 }
 
 impl ExactlyOnce {
-    /// The first application of an index had this outcome; later ones are the same by
-    /// [`super::state_machine_safety`].
+    /// Records the outcome of the first application of an index. [`super::state_machine_safety`] ensures that later
+    /// ones are identical.
     pub(crate) fn applied(&mut self, index: Index, outcome: Outcome) -> Checked {
         let Outcome::Written { op, stamp, .. } = outcome else {
             return Ok(());
@@ -28,7 +28,7 @@ impl ExactlyOnce {
         }
     }
 
-    /// The client is told that the operation is done.
+    /// Checks an operation that is being acknowledged to its client.
     pub(crate) fn answered(&self, stamp: u64) -> Checked {
         if self.effects.contains_key(&stamp) {
             return Ok(());

@@ -1,12 +1,12 @@
-//! A node becomes suspect only when its disk was damaged (R44): a legal truncation, a crash between log
-//! and mark, a torn write must not make a healthy majority useless.
+//! A node becomes suspect only if its disk was corrupted (R44). A legal truncation, a crash between log and mark, or a
+//! torn write must not make a healthy majority unavailable.
 
 use raft::NodeId;
 
 use super::super::disk::Disk;
 use super::{Checked, Violation};
 
-/// The node was opened or has heard its leader; `newly_suspect`: that raised the suspicion.
+/// Checks a node after it was opened or contacted by its leader. `newly_suspect` is true if that raised a suspicion.
 pub(crate) fn check(id: NodeId, disk: &Disk, newly_suspect: bool) -> Checked {
     if newly_suspect && !disk.is_harmed() {
         let text = format!(

@@ -1,22 +1,21 @@
-//! Leader Completeness (Raft paper, figure 3; §5.4): an entry committed in a term is in the log of every
-//! leader of a later term. With it goes R3 (paper, figure 8): a leader's first commit is an entry of its
-//! own term.
+//! Leader Completeness (Raft paper, figure 3; §5.4): an entry committed in a term is in the log of every leader of a
+//! later term. Also checks R3 (paper, figure 8): a leader's first commit is an entry of its own term.
 
 use raft::{Index, LogBase, Term};
 
 use super::state_machine_safety::History;
 use super::{Checked, Violation};
 
-/// A node has become leader of `term`; `held(index)` tells what its log (with its base) has there and
-/// `base` what is only in its state.
+/// Checks a node that has become the leader of `term`. `held(index)` looks up its log, including the base. Entries up
+/// to `base` exist only in its state machine.
 pub(crate) fn check(
     history: &History,
     term: Term,
     base: Index,
     held: impl FnOnce(Index) -> Option<LogBase>,
 ) -> Checked {
-    // Newest entry known to be committed before this term. Terms of observation never fall with the
-    // index by more than what is in flight, so looking back a little is enough.
+    // Find the newest entry known to be committed before this term. The terms in which entries were first applied are
+    // nearly ordered by index (except for entries in flight), so a short backward scan is enough.
     let mut index = history.last();
     while index.0 > 0
         && history
@@ -38,7 +37,7 @@ pub(crate) fn check(
     Err(Violation::new("leader_completeness", text))
 }
 
-/// A leader has committed something for the first time: `entry_term` is the term of the newest.
+/// Checks the first commit of a leader. `entry_term` is the term of the newest committed entry.
 pub(crate) fn first_commit(term: Term, entry_term: Term) -> Checked {
     if entry_term == term {
         return Ok(());

@@ -1,35 +1,35 @@
-//! A read sees every write that was answered, and everything an earlier read saw, before it began
-//! (Herlihy and Wing 1990; thesis §6.4; R9). With one log and reads that wait for an index, comparing
-//! versions of the key decides this without a search.
+//! A read observes every write that was acknowledged, and everything that another read observed, before it started
+//! (Herlihy and Wing 1990; thesis §6.4; R9). With a single log and reads that wait for an index, comparing key versions
+//! is enough; no search is needed.
 
 use raft::Index;
 
 use super::super::machine::KEYS_MAX;
 use super::{Checked, Violation};
 
-/// What every client has been told so far.
+/// The newest state that any client has observed so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Told {
-    /// Highest index of an answered write or a served read.
+    /// Highest index of an acknowledged write or a served read.
     pub(crate) index: Index,
-    /// Highest version of each key in such an answer.
+    /// Highest version of each key in any response.
     pub(crate) versions: [u64; KEYS_MAX],
 }
 
 impl Told {
-    /// A client was answered.
+    /// Records a key version that was returned to a client.
     pub(crate) fn tell(&mut self, key: u8, version: u64) {
         let known = &mut self.versions[usize::from(key)];
         *known = (*known).max(version);
     }
 
-    /// An answer has shown this index.
+    /// Records an index that was exposed by a response.
     pub(crate) fn tell_index(&mut self, index: Index) {
         self.index = self.index.max(index);
     }
 }
 
-/// The core gave a reader this index; `before` is what clients knew when the reader asked.
+/// Checks a read index returned by the core. `before` is the state that clients had observed when the read started.
 pub(crate) fn index(before: &Told, index: Index) -> Checked {
     if index >= before.index {
         return Ok(());
@@ -41,7 +41,7 @@ pub(crate) fn index(before: &Told, index: Index) -> Checked {
     Err(Violation::new("linearizable_reads", text))
 }
 
-/// A read is served with this version of its key.
+/// Checks the key version that a read returns.
 pub(crate) fn served(before: &Told, key: u8, version: u64) -> Checked {
     let known = before.versions[usize::from(key)];
     if version >= known {

@@ -1,7 +1,7 @@
-//! Log Matching (Raft paper, figure 3; §5.3): if two logs hold an entry with the same index and term,
-//! they are the same up to it. The chain of checksums makes one comparison enough.
+//! Log Matching (Raft paper, figure 3; §5.3): if two logs contain an entry with the same index and term, they are
+//! identical up to that entry. Because checksums are chained, one comparison is enough.
 //!
-//! Also keeps who holds which entry durably, for [`super::quorum_durability`].
+//! Also tracks which members have stored each entry durably, for [`super::quorum_durability`].
 
 use raft::{Entry, EntryId};
 
@@ -10,7 +10,7 @@ use super::{Uid, Violation, WordMap};
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     checksum: u32,
-    /// Members that had it durable while they were not suspect.
+    /// Members that stored the entry durably while they were not suspect.
     holders: u64,
 }
 
@@ -20,7 +20,7 @@ pub(crate) struct LogMatching {
 }
 
 impl LogMatching {
-    /// A node has taken this entry into its log. True when nobody had before.
+    /// Records that a node has appended this entry. Returns whether it is the first node to do so.
     pub(crate) fn taken(&mut self, entry: &Entry) -> Result<bool, Violation> {
         let checksum = entry.checksum.0;
         let mut fresh = false;
@@ -39,14 +39,14 @@ impl LogMatching {
         Ok(fresh)
     }
 
-    /// A member that is not suspect has this entry on its platter.
+    /// Records that a non-suspect member has this entry on stable storage.
     pub(crate) fn is_durable(&mut self, entry: &Entry, uid: Uid) {
         if let Some(seen) = self.entries.get_mut(&key(entry.id)) {
             seen.holders |= uid.bit();
         }
     }
 
-    /// Members that had it durable.
+    /// Members that have stored the entry durably.
     pub(crate) fn holders(&self, id: EntryId) -> u64 {
         self.entries.get(&key(id)).map_or(0, |seen| seen.holders)
     }

@@ -1,5 +1,5 @@
-//! Cursors only rise (Raft paper, figure 2: "increases monotonically"), and nothing is applied that is
-//! not durable on the own disk (design, R46: applied ≤ min(commit, own durable)).
+//! Cursors never decrease (Raft paper, figure 2: "increases monotonically"), and a node applies only entries that are
+//! durable on its own disk (design, R46: applied ≤ min(commit, own durable)).
 
 use raft::{Entry, Index, Term, Token};
 
@@ -15,7 +15,7 @@ pub(crate) struct Cursors {
 }
 
 impl Cursors {
-    /// At the start, with the term found on the disk.
+    /// Creates the cursors at startup, with the term recovered from disk.
     pub(crate) fn starting(term: Term) -> Cursors {
         Cursors {
             term,
@@ -23,21 +23,21 @@ impl Cursors {
         }
     }
 
-    /// The core says it is in this term.
+    /// Checks the term that the core reports.
     pub(crate) fn term(&mut self, term: Term) -> Checked {
         rises("term", self.term.0, term.0)?;
         self.term = term;
         Ok(())
     }
 
-    /// A write was handed out.
+    /// Checks the token of a submitted write.
     pub(crate) fn token(&mut self, token: Token) -> Checked {
         rises("token", self.token.0 + 1, token.0)?;
         self.token = token;
         Ok(())
     }
 
-    /// The commit index in the hard state.
+    /// Checks the commit index in the hard state.
     pub(crate) fn commit(&mut self, commit: Index) -> Checked {
         rises("commit", self.commit.0, commit.0)?;
         self.commit = commit;
@@ -55,7 +55,7 @@ fn rises(what: &str, from: u64, to: u64) -> Checked {
     ))
 }
 
-/// The core gives this entry out to be applied after `previous`.
+/// Checks an entry that the core emits to be applied after `previous`.
 pub(crate) fn applies(disk: &Disk, previous: Index, entry: &Entry) -> Checked {
     if entry.index() != previous.next() {
         let text = format!("index {} is to be applied after {previous}", entry.index());

@@ -1,13 +1,13 @@
-//! What is committed is durable on a majority that counts (R2; Raft paper §5.4; thesis §10.2.1: the
-//! leader counts itself only after its own sync).
+//! A committed entry is durable on a majority of non-suspect voters (R2; Raft paper §5.4; thesis §10.2.1: the leader
+//! counts itself only after its own sync).
 
 use raft::{Configuration, EntryId};
 
 use super::log_matching::LogMatching;
 use super::{Checked, Roll, Violation};
 
-/// A leader gave this entry out to be applied, the first to do so. `configurations`: its membership in
-/// force and the one before, whichever was in force at the moment of the commit.
+/// Checks an entry that a leader is the first to emit for applying. `configurations` are its current and previous
+/// memberships, one of which was in effect at the time of the commit.
 pub(crate) fn check<'a>(
     roll: &Roll,
     logs: &LogMatching,

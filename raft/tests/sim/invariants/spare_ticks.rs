@@ -1,10 +1,11 @@
-//! A tick that the core calls spare has no effect. So owners may deliver it later, or together with others.
+//! A tick that the core reports as deferrable has no effect. So callers may deliver it later, or together with other
+//! ticks.
 
 use raft::Effects;
 
 use super::{Checked, Violation};
 
-/// `effects` are those of a spare tick.
+/// Checks the `effects` of a deferrable tick.
 pub(crate) fn check(node: usize, effects: &Effects) -> Checked {
     let Effects {
         send,

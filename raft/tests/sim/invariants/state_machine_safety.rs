@@ -1,5 +1,5 @@
-//! State Machine Safety (Raft paper, figure 3; §5.4.3): no two nodes apply different entries at an index.
-//! And determinism (R16, R49): after the same entries every state machine is the same.
+//! State Machine Safety (Raft paper, figure 3; §5.4.3): no two nodes apply different entries at an index. Also checks
+//! determinism (R16, R49): state machines that have applied the same entries are identical.
 
 use raft::{Entry, EntryId, Index, LogBase, Term};
 
@@ -14,24 +14,25 @@ pub(crate) struct Committed {
     fingerprint: u64,
 }
 
-/// The one history of the cluster.
+/// The global history of committed entries.
 #[derive(Debug, Default)]
 pub(crate) struct History {
     entries: Vec<Committed>,
 }
 
 impl History {
-    /// Highest index anybody has applied.
+    /// Highest index that any node has applied.
     pub(crate) fn last(&self) -> Index {
         Index(self.entries.len() as u64)
     }
 
-    /// What was committed at an index (1 is the first).
+    /// The entry committed at an index (starting at 1).
     pub(crate) fn get(&self, index: Index) -> Option<&Committed> {
         self.entries.get((index.0 as usize).checked_sub(1)?)
     }
 
-    /// A node applied this entry and holds this state now. True when it was the first to do so.
+    /// Records that a node has applied this entry, and checks its resulting state. Returns whether it is the first node
+    /// to apply the entry.
     pub(crate) fn applied(
         &mut self,
         entry: &Entry,
@@ -60,7 +61,7 @@ impl History {
         }
     }
 
-    /// A node loaded a state from a snapshot, or found it on its disk.
+    /// Checks a state that a node has loaded from a snapshot or recovered from disk.
     pub(crate) fn holds(&self, machine: &Machine) -> Checked {
         if machine.applied.id == EntryId::default() {
             return Ok(());

@@ -1,6 +1,5 @@
-//! A suspect neither votes nor campaigns nor leads, and says in every message what it is (design, rule 5;
-//! R43, R51). And a leader was elected by votes of members of the right incarnation that are no suspects
-//! (R30).
+//! A suspect node never votes, campaigns or leads, and declares its suspicion in every message (design, rule 5; R43,
+//! R51). A leader is elected only by non-suspect members of the correct incarnation (R30).
 
 use raft::{Body, Configuration, Index, Message, NodeId, Term};
 
@@ -8,7 +7,7 @@ use super::super::disk::Disk;
 use super::state_machine_safety::History;
 use super::{Checked, Roll, Uid, Violation};
 
-/// A message leaves the node with this disk.
+/// Checks an outgoing message against the disk of its sender.
 pub(crate) fn message(message: &Message, disk: &Disk) -> Checked {
     let says = message.sender.suspicion;
     if disk.mark.suspicion.is_some() && says.is_none() && !disk.is_raising {
@@ -27,8 +26,8 @@ pub(crate) fn message(message: &Message, disk: &Disk) -> Checked {
     Ok(())
 }
 
-/// The suspicion was lifted: the disk holds again everything that was committed when it was found damaged
-/// (R43, R44).
+/// Checks a node whose suspicion was cleared: its disk must again contain all entries that were committed when the
+/// corruption was detected (R43, R44).
 pub(crate) fn cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &History) -> Checked {
     let log = disk.durable_log();
     let committed = history.get(lost_at).map(|committed| committed.at);
@@ -42,18 +41,18 @@ pub(crate) fn cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &History
     Err(Violation::new("suspects_do_not_count", text))
 }
 
-/// Grants that reached a node, by the term they were given for; the newest few terms asked for.
+/// Vote grants that a node has received, by term. Only the last few terms are kept.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Grants {
     by_term: [(Term, u64); 8],
 }
 
 impl Grants {
-    /// A grant was delivered.
+    /// Records a delivered vote grant.
     pub(crate) fn granted(&mut self, term: Term, uid: Uid) {
         let known = self.by_term.iter().position(|(asked, _)| *asked == term);
         let place = known.unwrap_or_else(|| {
-            // The oldest makes room.
+            // Evict the oldest term.
             let oldest = (0..self.by_term.len())
                 .min_by_key(|place| self.by_term[*place].0)
                 .unwrap_or(0);
@@ -63,7 +62,7 @@ impl Grants {
         self.by_term[place].1 |= uid.bit();
     }
 
-    /// Members that granted in this term.
+    /// Members that granted their vote in this term.
     pub(crate) fn of(&self, term: Term) -> u64 {
         self.by_term
             .iter()
@@ -72,7 +71,7 @@ impl Grants {
     }
 }
 
-/// The node leads in `term`.
+/// Checks the votes of a node that has become the leader of `term`.
 pub(crate) fn elected(
     roll: &Roll,
     configuration: &Configuration,

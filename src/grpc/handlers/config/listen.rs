@@ -31,11 +31,11 @@ use domain::model::ConfigKey;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
-/// Time limit for the acknowledgement of a notification; after it, the notification counts as lost (nacos-protocol.md,
-/// "Pushes").
+/// Timeout for the acknowledgement of a notification. When it expires, the notification counts as lost
+/// (nacos-protocol.md, "Pushes").
 const ACK_WITHIN: Duration = Duration::from_secs(3);
 
-/// The answer borrows from the found configs, which live no longer than the handler.
+/// The response borrows from the changed configs, which live only as long as the handler.
 pub(super) const ROWS: &[Row] = &[Row {
     name: ConfigBatchListenRequest::TYPE,
     run: listen,
@@ -66,7 +66,7 @@ async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<
         }
         return Ok(Vec::new());
     }
-    // The Python SDK listens again every 5 s, and sends no health check then.
+    // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
     call.check_not_evacuated()?;
     let rights = call.rights();
     if !rights.are_known() {
@@ -94,7 +94,7 @@ async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<
         .await?)
 }
 
-/// The permission to be told of a config.
+/// The permission required to be notified of a config.
 fn read(key: &ConfigKey) -> Needs<'_> {
     Needs::Resource(Resource::config(key), Action::Read)
 }
@@ -104,8 +104,8 @@ fn entry(context: &ListenContext<'_>) -> Result<Listened, Failure> {
     Ok(Listened::new(&name, HeldVersion::parse(&context.md5))?)
 }
 
-/// The tenant must be present and written as in the request: SDKs use it as a key in their cache, and the Rust SDK
-/// cannot parse an answer without it.
+/// The tenant must be present and spelled as in the request: SDKs use it as a cache key, and the Rust SDK cannot parse
+/// a response without it.
 fn render(changed: &[Listened]) -> ConfigChangeBatchListenResponse<'_> {
     let changed = changed.iter().map(|entry| ChangedKey {
         group: entry.key.group().into(),
@@ -131,18 +131,18 @@ pub(super) fn has_received(call: &Call, key: &ConfigKey, reading: &Reading) {
     }
 }
 
-/// Called when a client has registered. Some SDKs only send their listens after a while; such a client is notified of
-/// all changes until then.
+/// Called when a client has registered. Some SDKs send their listen requests only after a delay; until then, such a
+/// client is notified of all changes.
 pub(in crate::grpc) fn expect(client: &Arc<Client>, gateway: &Gateway) {
     if who(client, None).comes_silently() {
         let tag = client.setup.label(TAG_HEADER).filter(|tag| !tag.is_empty());
-        // `None` if the client has already gone.
+        // `None` if the client has already disconnected.
         drop(Listening::of(client, gateway, tag));
     }
 }
 
-/// Called immediately before the client's stream ends. Some SDKs would notice this only after seconds. They are
-/// notified of a config, so that they send a request and thereby connect to another node at once.
+/// Called immediately before the client's stream ends. Some SDKs would take seconds to notice that. They are sent a
+/// config notification, so that they send a request and thereby connect to another node immediately.
 pub(in crate::grpc) fn part(client: &Client) {
     let Some(listening) = client.find_extension::<Listening>() else {
         return;
@@ -150,7 +150,7 @@ pub(in crate::grpc) fn part(client: &Client) {
     let Some(key) = listening.watch.parting_key() else {
         return;
     };
-    // A client that does not read at the moment will notice later.
+    // A client that is not currently reading will notice later.
     let _ = client.push_unacknowledged(|id| ConfigChangeNotifyRequest {
         request_id: Some(id),
         data_id: key.data_id().into(),
@@ -160,7 +160,7 @@ pub(in crate::grpc) fn part(client: &Client) {
     });
 }
 
-/// Withholds configs that the client may not read, and tells it again of those that it may.
+/// Withholds configs that the client may not read, and resumes notifications for those that it may.
 pub(in crate::grpc) fn end_forbidden(client: &Client, gateway: &Gateway, rights: &Rights<'_>) -> Reviewed {
     let Some(listening) = client.find_extension::<Listening>() else {
         return Reviewed::default();
@@ -211,8 +211,8 @@ impl Drop for Listening {
 }
 
 impl Listening {
-    /// The state of the client. If this is its first listen, the state is created and the task for notifications
-    /// started. `None` if the client is gone.
+    /// The client's listener state. On its first listen request, creates the state and starts the notification task.
+    /// `None` if the client is unregistered.
     fn of(client: &Arc<Client>, gateway: &Gateway, tag: Option<&str>) -> Option<Arc<Listening>> {
         client.extension(|| {
             let services = Arc::clone(gateway.services());
@@ -250,8 +250,9 @@ struct ToClient {
 }
 
 impl Pusher for ToClient {
-    /// NOTE: the client may not have shown its login yet. This SDK sends its first request with a login up to a minute
-    /// after a reconnect, and is told of changes until then. A notification contains nothing but the name of a config.
+    /// NOTE: the client may not have presented its credentials yet. This SDK sends its first authenticated request up
+    /// to a minute after a reconnect, and is notified of changes until then. A notification contains only the name of a
+    /// config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
         let rights = Rights::of(Some(&self.services.access), &self.client);
         !rights.are_known() || rights.permit(&read(key))

@@ -1,4 +1,4 @@
-//! The messages for watching patterns, which differ between configs and services.
+//! The fuzzy watch messages, which differ between configs and services.
 
 use proto::nacos::config::{
     ConfigFuzzyWatchChangeNotifyRequest, ConfigFuzzyWatchSyncRequest, FuzzyWatchContext,
@@ -12,12 +12,12 @@ use crate::service::fuzzy::{FuzzyNotice, Watchable};
 use domain::access::Kind;
 use domain::model::{ConfigKey, ServiceKey};
 
-/// The messages for one kind of names.
+/// The fuzzy watch messages for one kind of resource.
 pub(super) trait Wording: Watchable {
-    /// The kind of the names in permissions.
+    /// The resource kind used in permission checks.
     const KIND: Kind;
 
-    /// Text of the error for too many matches.
+    /// Error message for too many matches.
     const TOO_MANY_MATCHES: &'static str;
 
     type ChangeNotice<'a>: Message;
@@ -26,7 +26,7 @@ pub(super) trait Wording: Watchable {
     /// The message for a name that was added or removed.
     fn change<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a>;
 
-    /// The message for a part of a synchronisation, or for its end.
+    /// The message for one batch of a sync, or for its end.
     fn sync<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a>;
 }
 
@@ -101,7 +101,7 @@ impl Wording for ServiceKey {
     }
 }
 
-/// The contents of a synchronisation message, common to both kinds.
+/// The contents of a sync message, common to configs and services.
 #[derive(Default)]
 struct Part<'a> {
     kind: &'static str,
@@ -126,7 +126,7 @@ impl Part<'_> {
                 },
                 pattern,
                 contexts,
-                // A synchronisation has at most 1,500 names.
+                // A sync has at most 1,500 names.
                 total: i32::try_from(*total).unwrap_or(i32::MAX),
                 current: i32::try_from(*current).unwrap_or(i32::MAX),
             },

@@ -22,7 +22,7 @@ use crate::service::naming::proxied::Proxied;
 use crate::service::naming::watch::NamingPusher;
 use engine::shared_json::SharedJson;
 
-/// Time limit for the acknowledgement of a push and for the answer to a liveness check (nacos-protocol.md, "Pushes").
+/// Timeout for the acknowledgement of a push and for the response to a liveness check (nacos-protocol.md, "Pushes").
 const ACK_WITHIN: Duration = Duration::from_secs(5);
 
 /// A client that has registered an instance or subscribed to a service.
@@ -31,14 +31,15 @@ pub(in crate::grpc::handlers) struct Connected {
     clients: Arc<Clients>,
     /// The address that the client reports.
     ip: Box<str>,
-    /// Set if the connection comes from a named proxy, with its address.
+    /// The proxy and its address, if the connection comes from a configured proxy.
     proxy: Option<(Arc<Proxied>, IpAddr)>,
     /// Dropping this ends the task that serves the client.
     _alive: oneshot::Sender<Infallible>,
 }
 
 impl Drop for Connected {
-    /// Deregisters the client's instances here and not in its task, so that they end immediately with the connection.
+    /// Deregisters the client's instances here instead of in its task, so that they are removed as soon as the
+    /// connection closes.
     fn drop(&mut self) {
         self.clients
             .departures
@@ -51,8 +52,8 @@ impl Drop for Connected {
 }
 
 impl Connected {
-    /// The state of the caller. With its first registration or subscription, the state is created and the task that
-    /// serves it started.
+    /// The caller's naming state. On its first registration or subscription, creates the state and starts the task that
+    /// serves the client.
     pub(in crate::grpc::handlers) fn of(call: &Call) -> Result<Arc<Connected>, Failure> {
         let client = &call.client;
         let connected = client.extension(|| {

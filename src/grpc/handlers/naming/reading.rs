@@ -1,4 +1,4 @@
-//! Answers and pushes that contain a service. Its JSON is rendered once for all clients and inserted unchanged.
+//! Responses and pushes that contain a service. Its JSON is rendered once for all clients and inserted unchanged.
 
 use bytes::Bytes;
 use proto::nacos::naming::{
@@ -17,12 +17,12 @@ use domain::naming::Filter;
 use engine::cluster::BoxFuture;
 use engine::shared_json::SharedJson;
 
-/// Timestamp of the service in a failed answer. It is lower than all real timestamps, so that no SDK replaces its data.
-/// SDKs ignore 0.
+/// Timestamp of the service in an error response. It is lower than all real timestamps, so that no SDK replaces its
+/// data. SDKs ignore 0.
 const NO_NEWS: i64 = 1;
 
-/// Failed answers contain a service without hosts: SDKs cannot parse an answer of these types without a service, and
-/// treat an `ErrorResponse` as a broken connection.
+/// Error responses contain a service without hosts: SDKs cannot parse these response types without a service, and treat
+/// an `ErrorResponse` as a broken connection.
 pub(super) const ROWS: &[Row] = &[
     Row {
         name: ServiceQueryRequest::TYPE,
@@ -52,7 +52,7 @@ fn subscribe(call: Call) -> BoxFuture<'static, EncodedAnswer> {
     })
 }
 
-/// A request whose answer contains a service.
+/// A request whose response contains a service.
 trait ServiceRequest {
     type Response<'r>: Response<'r>;
 
@@ -64,7 +64,7 @@ trait ServiceRequest {
     fn find(&self, call: &Call) -> impl Future<Output = Result<SharedJson, Failure>> + Send;
 }
 
-/// The answer with the service inserted.
+/// Builds the response with the service inserted.
 async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedAnswer {
     let id = request.id();
     let failure = match request.find(call).await {
@@ -141,8 +141,8 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         if self.subscribe {
             let connected = Connected::of(call)?;
             if ready.is_err() {
-                // The client is pushed the service as soon as it is known. After the error SDKs continue at once, so
-                // they can register their own instances meanwhile.
+                // The service is pushed to the client as soon as it is known. SDKs continue immediately after the
+                // error, so they can register their own instances in the meantime.
                 connected.client.subscribe_to_come(&key, &filter)?;
             }
             ready?;
@@ -150,8 +150,9 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
             if !call.compress(&json).await {
                 return Ok(json);
             }
-            // IMPORTANT: a newer list may have been pushed meanwhile, and SDKs keep the one that they get last. So the
-            // answer is made again. If the service has changed, it is sent without compression instead of waiting again.
+            // IMPORTANT: a newer list may have been pushed in the meantime, and SDKs keep the last one that they
+            // receive, so the response is rebuilt. If the service has changed, it is sent uncompressed instead of
+            // waiting again.
             return Ok(connected.client.answer(&key, &filter));
         }
         ready?;
@@ -166,15 +167,16 @@ fn form(call: &Call) -> Form {
     Form::of_grpc_client(&call.client.setup.version)
 }
 
-/// The present list of a service.
+/// The current instance list of a service.
 async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
     let json = call.services().naming.subscribers.list(key, filter, form(call))?;
     call.compress(&json).await;
     Ok(json)
 }
 
-/// The client may not read the service. It is pushed as soon as the client may, because some SDKs do not ask again.
-/// Returns true if the client only ends its subscription, which needs no permission.
+/// Handles a subscription to a service that the client may not read. The service is pushed as soon as the client has
+/// permission, because some SDKs do not retry. Returns true if the client is only unsubscribing, which needs no
+/// permission.
 fn withhold(call: &Call, request: &SubscribeServiceRequest<'_>, key: &ServiceKey, filter: &Filter) -> bool {
     if !request.subscribe {
         let connected = call.client.find_extension::<Connected>();
@@ -183,7 +185,7 @@ fn withhold(call: &Call, request: &SubscribeServiceRequest<'_>, key: &ServiceKey
             true
         });
     }
-    // Whoever shows no login has nothing to wait for.
+    // A client without credentials cannot gain the permission later.
     if guard::brings_login(call)
         && let Ok(connected) = Connected::of(call)
     {
@@ -211,7 +213,7 @@ impl RequestedService<'_> {
             last_ref_time: NO_NEWS,
             ..form.empty_service()
         };
-        // Cannot fail: all names are texts.
+        // Cannot fail: all keys are strings.
         serde_json::to_vec(&info).unwrap_or_default()
     }
 }

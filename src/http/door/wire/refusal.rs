@@ -6,7 +6,7 @@
 pub(super) fn explained(written: &[u8]) -> Option<Vec<u8>> {
     let status = written.strip_prefix(b"HTTP/1.1 4")?;
     let head = std::str::from_utf8(written).ok()?;
-    // All answers of this server have this header, and hyper's own errors have no body.
+    // All responses of this server have this header, and hyper's own errors have no body.
     if head.contains("x-content-type-options") || !head.ends_with("\r\n\r\n") {
         return None;
     }

@@ -96,7 +96,7 @@ async fn a_line_over_the_limit_is_refused_and_the_client_can_read_why() {
     assert_eq!(sender.await.unwrap(), "414");
 }
 
-/// A text that looks like a request line is not changed if it is part of a body, or follows a request that is still in
+/// Bytes that look like a request line are not changed if they are part of a body, or follow a request that is still in
 /// hyper's buffer.
 #[tokio::test]
 async fn only_the_certain_start_of_a_request_is_rewritten() {

@@ -1,4 +1,4 @@
-//! Waiting requests of one connection, in virtual time.
+//! Tests of the request queue of one connection, in virtual time.
 
 use std::cell::RefCell;
 use std::net::IpAddr;
@@ -42,9 +42,9 @@ fn arrival(is_write: bool, lifeline: Option<Lifeline>) -> Arrival<'static> {
     }
 }
 
-/// Random reads, writes and deregistrations arrive on one connection, under a random limit that is removed at some time.
-/// Each either starts or is refused within the longest wait. Those that start do so in order, except that a lifeline
-/// may overtake reads. Nothing starts while a delayed write is under way, and no lifeline is refused.
+/// Random reads, writes and deregistrations arrive on one connection, under a random limit that is removed at some
+/// point. Each request starts or is rejected within the maximum wait. Requests start in order, except that an exempt
+/// request may overtake reads. Nothing starts while a delayed write is in progress, and no exempt request is rejected.
 #[tokio::test(start_paused = true)]
 async fn order_is_kept_and_nobody_waits_for_ever() {
     let (mut delayed, mut refused) = (0, 0);
@@ -115,7 +115,7 @@ async fn only_so_many_wait_on_a_connection_and_probes_pass_them() {
     assert_eq!(probes.count(), 10);
 }
 
-/// Its client has given up meanwhile, and may have sent a newer write to another node.
+/// The client has timed out by then, and may have sent a newer write to another node.
 #[tokio::test(start_paused = true)]
 async fn a_write_that_waited_while_the_process_stood_still_is_refused() {
     let admission = limited(1, 1);

@@ -1,30 +1,31 @@
-//! Differences between the clocks of members. The comparison of states asks each member once a second, so its answers carry
-//! the time.
+//! Clock skew between members. The state comparison queries each member once a second, so its responses also carry the
+//! time.
 //!
-//! Small differences are only reported: operators compare the times of logs and histories, and each node decides by its own
-//! clock whether a login token has expired. `service::wall_clock` handles large ones.
+//! Small skew is only reported. It matters because operators compare timestamps in logs and histories, and each node
+//! uses its own clock to decide whether a login token has expired. `service::wall_clock` handles large skew.
 
 use std::collections::BTreeMap;
 
 use raft::NodeId;
 
-/// Difference from which it is reported, ms.
+/// Minimum skew that is reported, in milliseconds.
 const REPORTED_FROM_MS: i64 = 1_000;
 
-/// Number of rounds that must find it. A node that stood still for a moment answers with an old time.
+/// Number of rounds that must detect the skew. A node that was briefly paused responds with an old time.
 const ROUNDS: u32 = 5;
 
 /// Time of another node compared with that of this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Offset {
-    /// The member's time minus the time here, ms.
+    /// The member's time minus the local time, in milliseconds.
     ms: i64,
-    /// Maximum error, ms.
+    /// Maximum error, in milliseconds.
     error_ms: i64,
 }
 
 impl Offset {
-    /// `theirs` was read between `asked` and `answered`, all in ms since 1970. `None` if the other node told no time.
+    /// `theirs` was read between `asked` and `answered`, all as Unix time in milliseconds. `None` if the peer reported
+    /// no time.
     pub(super) fn of(theirs: i64, asked: i64, answered: i64) -> Option<Offset> {
         let error_ms = answered
             .checked_sub(asked)
@@ -45,7 +46,7 @@ impl Offset {
 pub(super) struct Clocks(BTreeMap<NodeId, (u32, Offset)>);
 
 impl Clocks {
-    /// Takes the offsets of one round. Members without an answer are forgotten.
+    /// Records the offsets of one round. Members that did not respond are removed.
     pub(super) fn round(&mut self, offsets: impl IntoIterator<Item = (NodeId, Offset)>) {
         let wrong = offsets.into_iter().filter(|(_, offset)| offset.is_wrong());
         let wrong = wrong.map(|(node, offset)| {
@@ -55,7 +56,7 @@ impl Clocks {
         self.0 = wrong.collect();
     }
 
-    /// One sentence for each difference, for operators.
+    /// One warning for each member with clock skew.
     pub(super) fn warnings(&self, here: NodeId) -> Vec<String> {
         let lasting = self.0.iter().filter(|(_, (rounds, _))| *rounds >= ROUNDS);
         lasting
@@ -94,7 +95,7 @@ mod tests {
         );
         round(&mut clocks, 100_900);
         assert!(clocks.warnings(NodeId(1)).is_empty());
-        // The answer took 3 s, so the time may have been read at any moment of them.
+        // The response took 3 s, so the time may have been read at any point in that interval.
         let slow = Offset::of(102_400, 100_000, 103_000).expect("an offset");
         assert!(!slow.is_wrong(), "{slow:?}");
     }

@@ -1,10 +1,10 @@
-//! Finds members whose state differs. This is a plain value that receives the digests of all members once a second.
+//! Detects members whose state has diverged. Performs no I/O; it receives the digests of all members once a second.
 //!
-//! Two members are compared at the highest log entry for which the digests of both are known. The state after an entry
-//! depends on the log alone, so a single difference proves the case. It is nevertheless reported only after two rounds,
-//! which costs a second. A difference ends when the two members agree at the entry where they differed, or at a later
-//! one; after a restart of one of them, any entry will do. Missing answers do not end a difference: a node that cannot
-//! follow the others stays at an old entry whose digest they eventually forget.
+//! Two members are compared at the highest log entry for which both digests are known. The state after an entry depends
+//! only on the log, so a single mismatch proves a divergence. It is nevertheless reported only after two rounds, which
+//! costs a second. A divergence ends when the two members agree at the entry where they differed, or at a later one;
+//! after a restart of either member, any entry suffices. Missing responses do not end a divergence: a node that cannot
+//! keep up stays at an old entry whose digest the others eventually discard.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,9 +16,9 @@ use engine::cluster::Divergence;
 /// Digests reported by a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberDigests {
-    /// The present run of the member. Entries that an earlier run reported may have been lost.
+    /// The current boot of the member. Entries that an earlier boot reported may have been lost.
     pub(super) boot: Boot,
-    /// Version of the definition by which digests are computed. Only equal versions can be compared.
+    /// Version of the digest algorithm. Only digests of the same version can be compared.
     pub(super) definition: u32,
     /// Digests of the state by log entry.
     pub(super) points: BTreeMap<Index, Point>,
@@ -28,7 +28,7 @@ pub(super) struct MemberDigests {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), Pair>);
 
-/// A pair of members, the one with the lower id first.
+/// A pair of members, the one with the lower ID first.
 #[derive(Clone, Debug)]
 struct Pair {
     incarnations: [Incarnation; 2],
@@ -52,7 +52,7 @@ struct Difference {
 const ROUNDS: u32 = 2;
 
 impl Comparison {
-    /// Evaluates the answers of one round. True if any two members could be compared.
+    /// Evaluates the responses of one round. Returns true if any two members could be compared.
     pub(super) fn round(
         &mut self,
         members: &Configuration,
@@ -216,9 +216,9 @@ impl Pair {
     }
 }
 
-/// Adds a conflict that the raft core of `node` has found: the log of its leader contradicts entries that `node`
-/// considers committed, so it accepts no more entries. The node may have stopped at an entry whose digest others have
-/// long forgotten, so that it cannot be compared.
+/// Adds a conflict that the Raft core of `node` has detected: the leader's log contradicts entries that `node`
+/// considers committed, so it accepts no more entries. The node may have stopped at an entry whose digest the others
+/// have long discarded, so that it cannot be compared.
 ///
 /// If the leader has applied a different entry at that index, a majority agrees with the leader.
 pub(super) fn add_conflict(

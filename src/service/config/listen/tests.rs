@@ -27,7 +27,7 @@ pub(in crate::service) struct Scripted {
     pub(in crate::service) push: Arc<ConfigPush>,
     pub(in crate::service) capacity: Arc<Capacity>,
     pub(in crate::service) freshness: crate::service::freshness::Freshness,
-    /// True while there is a leader that answers.
+    /// True while there is a responsive leader.
     pub(in crate::service) leader: watch::Sender<bool>,
     /// Changes that the node applies before a round ends, because it lags behind.
     pub(in crate::service) lag: Mutex<Vec<(&'static str, &'static str)>>,
@@ -67,7 +67,7 @@ impl Scripted {
         }]);
     }
 
-    /// The present content on this node.
+    /// The current content on this node.
     pub(in crate::service) fn md5_of(&self, name: &str) -> Option<Md5> {
         self.state.lock().unwrap().get(&key(name)).copied()
     }
@@ -195,7 +195,7 @@ async fn a_change_right_after_the_comparison_is_not_lost() {
     assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
-/// The client has version 3; this node has version 1 and applies 2 and 3 only later. The client must not be told to
+/// The client has version 3; this node has version 1 and applies 2 and 3 only later. The client must not be prompted to
 /// read version 2.
 #[tokio::test(start_paused = true)]
 async fn a_lagging_node_does_not_tell_older_as_new() {
@@ -276,7 +276,7 @@ async fn a_config_that_the_client_may_not_read_hides_no_other() {
     let changed = node.poll_by(&client, &stop, &granted).await;
     assert_eq!((changed, started.elapsed().as_secs()), (names(&["secret"]), 4));
 
-    // Whoever may read nothing is told so at a change.
+    // A client that may read nothing gets an error when a config changes.
     let (changed, ()) = tokio::join!(node.poll_by(&[("a", "2")], &stop, &|_| false), async {
         tokio::time::sleep(Duration::from_secs(3)).await;
         node.publish("a", "3");

@@ -1,13 +1,13 @@
-//! Special treatment of the Rust SDK (0.8.3), which differs from other clients in three ways.
+//! Workarounds for the Rust SDK (0.8.3), which differs from other clients in three ways.
 //!
-//! - It reads a config, then sends a listen request for it and ignores the answer. Changes between the two must
+//! - It reads a config, then sends a listen request for it and ignores the response. Changes between the two must
 //!   therefore also be sent as notifications.
 //! - After a reconnect it does not report which configs it listens to before its next comparison, which takes place
 //!   once a minute. Until then it is notified of every changed config of its namespace. It ignores those that it does
 //!   not listen to.
-//! - It does not notice the end of its connection before it sends a request, which may take ten seconds. It is
-//!   therefore notified of one of its configs right before the end. It tries to read that config, finds the connection
-//!   closed, and reconnects two seconds later.
+//! - It does not notice a closed connection until it sends a request, which may take ten seconds. It is therefore
+//!   notified of one of its configs just before the connection is closed. It tries to read that config, finds the
+//!   connection closed, and reconnects two seconds later.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -26,20 +26,20 @@ const RUST: &str = "Nacos-Rust-Client";
 /// Time after which the client has certainly reported its configs. It compares them every 60 s.
 const SILENT_WITHIN: Duration = Duration::from_secs(70);
 
-/// Maximum number of configs of which a client is notified without having reported them. It finds further changes at
-/// its next comparison. Notifying it of everything in a busy namespace would be too expensive.
+/// Maximum number of speculative notifications, for configs that a client has not reported. The client finds additional
+/// changes at its next comparison. Notifying it of everything in a busy namespace would be too expensive.
 const NOTIFIED_MAX: usize = 1_000;
 
 /// Properties of a client that listens to configs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Who<'a> {
-    /// Id of its connection.
+    /// ID of the connection.
     pub id: &'a str,
-    /// Address of the client. It decides which beta variant the client sees.
+    /// Address of the client, which determines the beta version that it sees.
     pub ip: &'a str,
-    /// Tag of the client. It decides which tag variant the client sees.
+    /// Tag of the client, which determines the tag version that it sees.
     pub tag: Option<&'a str>,
-    /// Labels of its connection. They decide which label variants the client sees.
+    /// Labels of the connection, which determine the label-based gray versions that the client sees.
     pub labels: Option<&'a Arc<ClientLabels>>,
     /// Name and version of its SDK.
     pub agent: &'a str,
@@ -55,7 +55,7 @@ impl Who<'_> {
         self.looks_away() && self.module.is_none_or(|module| module == "config")
     }
 
-    /// True if the client ignores the answer to a listen request for a single config.
+    /// True if the client ignores the response to a listen request for a single config.
     pub(super) fn looks_away(&self) -> bool {
         self.agent.starts_with(RUST)
     }
@@ -67,7 +67,7 @@ pub(super) struct Silence {
     namespace: NamespaceId,
     /// The client's spelling of the namespace. The client uses it as a key of its own cache.
     spelling: Box<str>,
-    /// By then the client has reported its configs.
+    /// Time by which the client will have reported its configs.
     until: Instant,
     /// Taken by [`Silence::begin`].
     newcomer: Mutex<Option<Newcomer>>,
@@ -95,7 +95,7 @@ impl Silence {
         key.namespace() == self.namespace.as_str()
     }
 
-    /// The changes to notify the client of; `None` at the second call.
+    /// The stream of changes to notify the client of; `None` on the second call.
     pub(super) fn begin(&self) -> Option<Guesses> {
         let mut newcomer = self.newcomer.lock().unwrap_or_else(PoisonError::into_inner);
         Some(Guesses {
@@ -111,7 +111,7 @@ impl Silence {
 pub(super) struct Guesses {
     newcomer: Newcomer,
     until: Instant,
-    /// Number of configs of which it may still be notified.
+    /// Number of speculative notifications that may still be sent.
     left: usize,
 }
 
@@ -129,13 +129,14 @@ impl Guesses {
             them.left -= changes.len();
             return changes;
         }
-        // Dropped, so that further changes do not wake this task.
+        // Dropped, so that later changes do not wake this task.
         *guesses = None;
         std::future::pending().await
     }
 }
 
-/// Adds configs that the client may listen to to the outbox. Those that it has reported are handled elsewhere.
+/// Queues speculative notifications for configs that the client may be listening to. Configs that it has reported are
+/// handled elsewhere.
 pub(super) fn guess(watch: &ConfigWatch, changed: Vec<ConfigKey>, outbox: &mut Outbox<ConfigKey>) {
     let now = clock::now();
     let mut inner = watch.inner();
@@ -147,8 +148,8 @@ pub(super) fn guess(watch: &ConfigWatch, changed: Vec<ConfigKey>, outbox: &mut O
 }
 
 impl ConfigWatch {
-    /// A config that the client listens to, if the client does not notice the end of its connection by itself. A
-    /// notification of it, sent right before the end, makes the client reconnect.
+    /// A config that the client listens to, if the client does not detect a closed connection by itself. A notification
+    /// for it, sent just before the connection is closed, makes the client reconnect.
     pub fn parting_key(&self) -> Option<ConfigKey> {
         let silence = self.silence.as_ref()?;
         let inner = self.inner();

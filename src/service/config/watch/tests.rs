@@ -56,14 +56,14 @@ fn names(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
-/// A client that records what it is sent and acknowledges as the test wants.
+/// A client that records what it receives and acknowledges as the test directs.
 #[derive(Default)]
 struct Client {
-    /// Time in seconds since the start, data id, and spelling of the namespace.
+    /// Time in seconds since the start, Data ID, and spelling of the namespace.
     notified: Mutex<Vec<(u64, String, String)>>,
     /// Acknowledgements that were not sent yet.
     held: Mutex<Vec<(ConfigKey, oneshot::Sender<bool>)>>,
-    /// Data ids that the client never acknowledges. Their pushes fail after three seconds, as in a real connection.
+    /// Data IDs that the client never acknowledges. Their pushes fail after three seconds, as on a real connection.
     deaf_to: Vec<&'static str>,
     /// If true, acknowledgements are held back until the test releases them.
     slow: bool,
@@ -254,7 +254,7 @@ async fn a_lagging_node_tells_nothing_before_it_has_caught_up() {
     .await;
 }
 
-/// The Go SDK loses notifications that arrive while it waits for the answer to a listen request.
+/// The Go SDK loses notifications that arrive while it waits for the response to a listen request.
 #[tokio::test(start_paused = true)]
 async fn notifications_wait_for_the_answer_of_a_listen() {
     let node = Scripted::new(&[("a", "1"), ("b", "1")]);
@@ -285,7 +285,7 @@ async fn notifications_wait_for_the_answer_of_a_listen() {
     .await;
 }
 
-/// The Python SDK reads a content after the answer and considers it the newest one, even if a notification arrives in
+/// The Python SDK reads the content after the response and considers it the latest, even if a notification arrives in
 /// the meantime.
 #[tokio::test(start_paused = true)]
 async fn a_change_right_after_the_answer_of_a_listen_is_told_a_moment_later() {
@@ -466,8 +466,8 @@ async fn a_replaced_state_is_told_where_the_client_may_have_something_else() {
         settle().await;
         assert_eq!(client.notified(), ["c"]);
         node.state.lock().unwrap().insert(key("b"), md5("2"));
-        // The reported version of `c` is the present one again, but the client was notified in the meantime and may
-        // have read another.
+        // The reported version of `c` is current again, but the client was notified in the meantime and may have read
+        // another.
         node.state.lock().unwrap().insert(key("c"), md5("1"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
         settle().await;
@@ -526,8 +526,8 @@ async fn a_connection_may_go_on_to_other_configs_for_ever() {
     assert_eq!(listens(&node, &watch, &[("more", "")]).await, names(&[]));
 }
 
-/// A client that behaves as SDKs do (after a notification it sends its MD5, and reads the config if that differs)
-/// always ends with the last content and never reads an older one after a newer one. This holds for any order of
+/// A client that behaves like an SDK (after a notification it sends its MD5, and reads the config if that differs)
+/// always converges to the latest content and never reads an older one after a newer one. This applies to any order of
 /// publishes, listen requests, lost acknowledgements and reads.
 #[tokio::test(start_paused = true)]
 async fn whatever_the_timing_a_client_ends_with_the_last_content_and_never_goes_back() {

@@ -1,8 +1,8 @@
 //! Configs that a client listens to without the permission to read them.
 //!
-//! They are neither in answers nor in notifications, because SDKs would read them, be refused, and try again at once. SDKs
-//! take a config that is missing in an answer for unchanged, and send it again only after minutes. So this node remembers
-//! it, and notifies the client as soon as it has the permission.
+//! These configs appear in neither responses nor notifications, because SDKs would read them, be denied, and retry
+//! immediately. SDKs treat a config that is missing from a response as unchanged, and send it again only after minutes.
+//! So this node tracks it, and notifies the client as soon as the permission is granted.
 
 use super::{ConfigWatch, Inner, WATCHED_MAX};
 use crate::service::access::review::Reviewed;
@@ -56,10 +56,10 @@ pub(super) fn review(
 }
 
 impl ConfigWatch {
-    /// The client has asked for these configs and may not read them.
+    /// Records configs that the client has requested but may not read.
     ///
     /// # Errors
-    /// There are too many.
+    /// There are too many watches.
     pub fn withhold(&self, entries: Vec<Listened>) -> Result<(), TooManyWatches> {
         for entry in entries {
             let mut inner = self.inner();
@@ -98,7 +98,7 @@ impl Inner {
         true
     }
 
-    /// Notifies the client of a config again, and at once if its version differs.
+    /// Resumes notifications for a config, and notifies immediately if the client's version differs.
     fn revive(&mut self, truth: &impl Truth, key: ConfigKey, asked: Moment) -> bool {
         let Some(withheld) = self.withheld.remove(&key) else {
             return false;

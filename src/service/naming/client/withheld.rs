@@ -1,6 +1,6 @@
-//! Subscriptions of a client that has no permission for them. Nothing is pushed for them, but they are not forgotten:
-//! SDKs subscribe once for each connection, also if they are refused, and do not subscribe again when the permission is
-//! granted or a token renewed.
+//! Subscriptions for which a client has no permission. Nothing is pushed for them, but they are tracked: SDKs subscribe
+//! once per connection, even if they are denied, and do not subscribe again when the permission is granted or a token
+//! is renewed.
 
 use std::collections::HashMap;
 use std::sync::{MutexGuard, PoisonError};
@@ -10,12 +10,12 @@ use crate::service::access::review::Reviewed;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 
-/// Maximum number of refused subscriptions that are remembered for a client without a valid login.
+/// Maximum number of denied subscriptions that are tracked for an unauthenticated client.
 const UNKNOWN_MAX: usize = 100;
 
 impl NamingClient {
-    /// The client has asked for this subscription and may not read the service. `is_known` is true for a client with a
-    /// valid login. If there are too many, this one is ignored.
+    /// Records a subscription to a service that the client may not read. `is_known` is true for an authenticated
+    /// client. The subscription is ignored if there are too many.
     pub fn withhold(&self, service: &ServiceKey, filter: Filter, is_known: bool) {
         self.unsubscribe(service);
         let mut withheld = self.withheld();
@@ -41,7 +41,7 @@ impl NamingClient {
             let Some(filter) = self.withheld().remove(&service) else {
                 continue;
             };
-            // The client is pushed the present list.
+            // The current list is pushed to the client.
             if self.subscribe_to_come(&service, &filter).is_ok() {
                 reviewed.revived += 1;
             } else {

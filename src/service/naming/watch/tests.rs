@@ -115,7 +115,7 @@ fn ports(bytes: &[u8]) -> Vec<u16> {
         .collect()
 }
 
-/// Delivers pushes as the test wants.
+/// Delivers pushes as the test directs.
 #[derive(Clone, Default)]
 struct Pusher(Arc<Mutex<Carried>>);
 
@@ -227,7 +227,7 @@ async fn a_subscription_is_withheld_without_the_right_and_goes_on_with_it() {
     tokio::time::sleep(S).await;
     assert_eq!(pusher.take(), [[2]]);
 
-    // A refused subscription is remembered, unless there are too many without a login.
+    // A denied subscription is tracked, unless an unauthenticated client has too many.
     for number in 0..200 {
         let other = ServiceKey::new(&NamespaceId::default(), "g", &number.to_string());
         subscriber.withhold(&other, Filter::default(), false);
@@ -336,7 +336,7 @@ async fn large_lists_go_one_after_another_and_small_ones_together() {
 async fn nothing_is_pushed_before_the_registry_knows_what_there_is() {
     let world = World::new().await;
     world.client("p").register(&service(), vec![at(1)]).expect("room");
-    // The note that this node has held instances is written by another thread.
+    // The marker that this node has had instances is written by another thread.
     let mark = storage::WatermarkFile::in_folder(world.folder.path());
     while mark
         .load()
@@ -436,8 +436,8 @@ async fn limits_are_told_and_leave_nothing() {
     assert_eq!(world.ports().len(), 10_000);
 }
 
-/// For any order of registrations, subscriptions, acknowledgements and losses, every subscriber finally has the present
-/// list.
+/// For any order of registrations, subscriptions, acknowledgements and losses, every subscriber eventually has the
+/// current list.
 #[tokio::test(start_paused = true)]
 async fn in_the_end_everybody_knows_what_there_is() {
     for seed in 0..30_u64 {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::mock::{Answer, Asked, Kind, State, failure, json, success};
 
-/// Namespace, group and data id.
+/// Namespace, group and Data ID.
 pub(crate) type Key = (String, String, String);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl Stored {
         Md5::of(self.content.as_bytes()).to_string()
     }
 
-    /// The content in answers to operators.
+    /// The content as the admin API returns it.
     pub(super) fn shown(&self, has_plugin: bool) -> String {
         if has_plugin && !self.encrypted_data_key.is_empty() {
             return self.content.chars().rev().collect();
@@ -40,7 +40,7 @@ impl Stored {
 #[derive(Default)]
 pub(crate) struct Configs {
     pub(crate) all: BTreeMap<Key, Stored>,
-    /// Key, operation, and the text before an update or a deletion.
+    /// Key, operation, and the content before an update or a deletion.
     history: Vec<(Key, char, Stored)>,
 }
 
@@ -66,7 +66,7 @@ impl Configs {
         }
     }
 
-    /// The configs of a namespace whose names fit the patterns.
+    /// The configs of a namespace whose names match the patterns.
     fn like(&self, (namespace, group, data_id): &Key) -> Vec<(&Key, &Stored)> {
         let fits = |name: &str, pattern: &str| match pattern.trim_matches('*') {
             "" => true,
@@ -81,7 +81,7 @@ impl Configs {
     }
 }
 
-/// The key in the parameters with these names.
+/// Reads the config key from the parameters with these names.
 pub(super) fn key(asked: &Asked, names: [&str; 3]) -> Key {
     let [namespace, group, data_id] = names.map(|name| asked.text(name).to_owned());
     (namespace, group, data_id)
@@ -136,7 +136,7 @@ fn history_row(at: usize, (key, operation, stored): &(Key, char, Stored), is_who
 }
 
 impl State {
-    /// Publishes, unless the condition in the header does not hold.
+    /// Publishes, unless the condition in the header fails.
     fn publish(&mut self, asked: &Asked, key: &Key, tags: &str) -> bool {
         if let Some(meanwhile) = self.meanwhile.take() {
             meanwhile(&mut self.configs);
@@ -151,7 +151,7 @@ impl State {
         let has_keys = matches!(self.kind, Kind::Nacos3 | Kind::Nacos24);
         let mut new = published(asked, before.as_ref(), tags, has_keys);
         if self.kind == Kind::RNacos {
-            // It has no place for anything else.
+            // This server stores no other attributes.
             new = Stored {
                 content: new.content,
                 kind: new.kind,

@@ -1,5 +1,5 @@
-//! A server that reads from a request only what the controllers of Nacos read: these parameters and headers, with these
-//! names. Everything else is ignored, as there. rnacos itself accepts more, so tests against it alone miss a wrong name.
+//! A mock server that reads exactly the parameters and headers that the Nacos controllers read, and ignores all others,
+//! as Nacos does. rnacos itself accepts more, so testing only against rnacos would miss a wrong name.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -12,20 +12,20 @@ use super::configs::{self, Configs};
 use super::others::Others;
 use super::services::Services;
 
-/// Whose controllers answer.
+/// The server that the mock simulates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// API v3 alone.
+    /// API v3 only.
     Nacos3,
-    /// API v1, with conditions and keys of encrypted configs.
+    /// API v1, with conditional publish and encrypted data keys.
     Nacos24,
-    /// API v1 without these.
+    /// API v1, without conditional publish and encrypted data keys.
     Nacos22,
-    /// The part of API v1 that r-nacos has.
+    /// The subset of API v1 that r-nacos implements.
     RNacos,
 }
 
-/// A request.
+/// A request to the mock.
 pub(crate) struct Asked {
     pub(crate) verb: String,
     pub(crate) path: String,
@@ -38,7 +38,7 @@ impl Asked {
         self.params.get(name).map(String::as_str)
     }
 
-    /// A parameter with a default value.
+    /// Returns a parameter, or an empty string if it is missing.
     pub(crate) fn text(&self, name: &str) -> &str {
         self.param(name).unwrap_or_default()
     }
@@ -60,41 +60,41 @@ impl Asked {
     }
 }
 
-/// Status, further headers, and body.
+/// Status, additional headers, and body.
 pub(crate) type Answer = (u16, Vec<(&'static str, String)>, String);
 
 pub(crate) fn json(value: &Value) -> Answer {
     (200, Vec::new(), value.to_string())
 }
 
-/// A successful answer of API v3.
+/// A success response of API v3.
 pub(crate) fn success(data: &Value) -> Answer {
     json(&json!({"code": 0, "message": "success", "data": data}))
 }
 
-/// A refusal of API v3.
+/// An error response of API v3.
 pub(crate) fn failure(status: u16, code: i64, message: &str, data: &str) -> Answer {
     let body = json!({"code": code, "message": message, "data": data});
     (status, Vec::new(), body.to_string())
 }
 
-/// What somebody else does to the configs.
+/// A concurrent change to the configs by another client.
 type Change = Box<dyn FnOnce(&mut Configs) + Send>;
 
 pub(crate) struct State {
     pub(crate) kind: Kind,
     pub(crate) configs: Configs,
-    /// Addresses and content of the variants, by config and tag. The beta variant has no tag.
+    /// Addresses and content of the gray versions, by config and tag. The beta version has no tag.
     pub(crate) variants: BTreeMap<(configs::Key, String), (String, configs::Stored)>,
     pub(crate) services: Services,
     pub(crate) others: Others,
-    /// Whether it has an encryption plugin. The cipher text of this one is the plain text backwards.
+    /// Whether the server has an encryption plugin. The mock's ciphertext is the reversed plaintext.
     pub(crate) has_plugin: bool,
-    /// Called once, before the next publish is handled: what somebody else does at that moment.
+    /// Called once, before the next publish is handled, to simulate a concurrent change.
     pub(crate) meanwhile: Option<Change>,
 }
 
-/// A running server. It ends with the test's process.
+/// A running mock server. It runs until the test process exits.
 #[derive(Clone)]
 pub(crate) struct Mock {
     pub(crate) url: String,
@@ -152,7 +152,7 @@ impl State {
             Kind::Nacos3 => self.v3(asked),
             Kind::Nacos24 | Kind::Nacos22 | Kind::RNacos => self.v1(asked),
         };
-        // Spring's answer for a route that does not exist.
+        // Spring's response for an unknown route.
         let none = json!({"timestamp": "", "status": 404, "error": "Not Found", "path": asked.path});
         answer.unwrap_or_else(|| (404, Vec::new(), none.to_string()))
     }
@@ -178,7 +178,7 @@ fn read(reader: &mut BufReader<&TcpStream>) -> Option<Asked> {
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-    // Requests to a proxy have the whole URL.
+    // Requests to a proxy contain the absolute URL.
     let path = path.find("/nacos/").map_or(path, |at| &path[at..]);
     let query = form_urlencoded::parse(query.as_bytes()).into_owned();
     let pairs = query.chain(form_urlencoded::parse(&body).into_owned());

@@ -8,9 +8,9 @@ use super::mock::{Answer, Asked, Kind, State, json, success};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Others {
-    /// Names by id.
+    /// Namespace names by ID.
     pub(crate) namespaces: BTreeMap<String, String>,
-    /// Hashes of passwords by user.
+    /// Password hashes by user.
     pub(crate) users: BTreeMap<String, String>,
     /// Role and user.
     pub(crate) roles: Vec<[String; 2]>,

@@ -22,14 +22,14 @@ pub(crate) struct Stored {
 /// Namespace, and group with name.
 pub(crate) type Key = (String, String);
 
-/// What is set for a service. A service without it exists through its instances.
+/// The settings of a service. A service without settings exists implicitly through its instances.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Settings {
-    /// Applications can register only then.
+    /// Applications can register only if this is true.
     pub(crate) is_ephemeral: bool,
     pub(crate) threshold: f64,
     pub(crate) metadata: Value,
-    /// Expression of a selector by labels; empty for none.
+    /// Label selector expression; empty for none.
     pub(crate) selector: String,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Services {
     pub(crate) settings: BTreeMap<Key, Settings>,
     /// Health checker and metadata of clusters.
     pub(crate) checks: BTreeMap<(Key, String), (Value, Value)>,
-    /// Weight and state that an operator has set, by address. They win over each registration.
+    /// Operator overrides of weight and enabled state, by address. They take precedence over any registration.
     pub(crate) overrides: BTreeMap<String, (f64, bool)>,
 }
 
@@ -70,13 +70,13 @@ impl Services {
         (!rows.is_empty()).then_some(rows)
     }
 
-    /// The services of a namespace whose name contains a text.
+    /// The services of a namespace whose name contains a search string.
     fn list(&self, asked: &Asked) -> Vec<Value> {
         let used = self.instances.iter().map(|it| &it.service);
         let all: BTreeSet<_> = used.chain(self.settings.keys()).collect();
         let rows = all.into_iter().filter_map(|(namespace, service)| {
             let (group, name) = service.split_once("@@").expect("a grouped name");
-            // The text is a regular expression, in which `$` is the end.
+            // The search string is a regular expression, so `$` matches the end.
             let part = asked.text("serviceNameParam");
             let is_wanted =
                 *namespace == self::namespace(asked) && name.contains(part) && !part.contains('$');
@@ -96,7 +96,7 @@ impl Services {
             .then(|| self.settings.get(service).cloned().unwrap_or(none))
     }
 
-    /// Returns whether this was possible. Only API v2 and v3 read `ephemeral`.
+    /// Creates or updates a service, and returns whether that succeeded. Only API v2 and v3 read `ephemeral`.
     fn set(&mut self, asked: &Asked, is_new: bool, is_ephemeral: bool) -> bool {
         let service = service(asked);
         if self.has(&service) == is_new {
@@ -116,7 +116,7 @@ impl Services {
         true
     }
 
-    /// A service with its clusters, which have the names of API v1 and v3 for their own names.
+    /// Returns a service and its clusters. Each cluster has its name in both the API v1 and the API v3 field.
     fn described(&self, service: &Key) -> Option<(Value, Vec<Value>)> {
         let set = self.settings(service)?;
         let selector = match set.selector.as_str() {
@@ -253,7 +253,7 @@ impl State {
                 services.set_cluster(asked);
                 success(&json!("ok"))
             }
-            // Each namespace has one client here.
+            // The mock has one client per namespace.
             ("GET", "/v3/admin/ns/client/list") => {
                 success(&json!(services.names().keys().collect::<Vec<_>>()))
             }
@@ -328,7 +328,7 @@ impl State {
                 let rows = services.instances(&service(asked), asked.param("clusterName")?)?;
                 json(&json!({"count": rows.len(), "list": asked.page(&rows)}))
             }
-            // It makes services for persistent instances only, whatever it is asked for.
+            // API v1 creates services only for persistent instances, regardless of the request.
             ("POST", "/v1/ns/service") if services.set(asked, true, false) => ok(),
             ("PUT", "/v1/ns/service") if services.set(asked, false, false) => ok(),
             ("POST", "/v2/ns/service") if services.set(asked, true, asked.text("ephemeral") == "true") => {

@@ -1,4 +1,4 @@
-//! Variants of configs. The beta variant can be read, and those by tag cannot be listed.
+//! Gray versions of configs. The beta version can be read; tagged versions cannot be listed.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,8 @@ use super::configs::{Key, key, published};
 use super::mock::{Answer, Asked, Kind, State, json, success};
 
 impl State {
-    /// Publishes a variant, if the request is for one. The header `betaIps` comes before the parameter `tag`.
+    /// Publishes a gray version, if the request is for one. The `betaIps` header takes precedence over the `tag`
+    /// parameter.
     fn publish_variant(&mut self, asked: &Asked, key: &Key, tags: &str) -> bool {
         let (audience, tag) = match (asked.header("betaIps"), asked.param("tag")) {
             _ if self.kind == Kind::RNacos => return false,

@@ -30,7 +30,7 @@ const LEVEL_4: [(&str, &str); 4] = [
     ),
 ];
 
-/// Answers to the administrator with `token`, for the requests that are among the recorded ones.
+/// Returns the responses that the administrator with `token` gets for those requests that were recorded.
 pub(super) fn answers(node: &Node, token: &str, stored: &Map<String, Value>) -> Map<String, Value> {
     let ask = |(name, target): (String, &str)| {
         let answer = node.ask_as(token, "GET", &format!("/nacos{target}"));

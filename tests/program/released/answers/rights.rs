@@ -1,5 +1,5 @@
-//! Requests for what came after commit 64e7c5f: users, roles, permissions, API tokens, variants by label, and keys of
-//! encrypted configs.
+//! Requests for features added after commit 64e7c5f: users, roles, permissions, API tokens, gray versions by label, and
+//! encrypted data keys.
 
 use serde_json::{Map, Value, json};
 
@@ -18,7 +18,7 @@ fn login_target(user: &str, password: &str) -> String {
     format!("/nacos/v1/auth/users/login?username={user}&password={password}")
 }
 
-/// Answers to the administrator with `token` and to a program with `api_token`.
+/// Returns the responses for the administrator with `token` and for an application with `api_token`.
 pub(super) fn answers(node: &Node, token: &str, api_token: &Value) -> Map<String, Value> {
     let mut answers = Map::new();
     let questions: [(&str, &str, Keep); 5] = [

@@ -1,13 +1,14 @@
-//! Ends a test program that hangs, whatever its tests wait for: a channel, a socket, a thread or a child process.
+//! Terminates a hanging test binary, regardless of what its tests wait for: a channel, a socket, a thread or a child
+//! process.
 //!
-//! Each test program of the workspace has the line `use watchdog as _;`, which a test in `tests/project` checks. The
-//! crate stands apart from `support`, so that the tests of small crates do not need the whole server.
+//! Each test binary in the workspace has the line `use watchdog as _;`, which a test in `tests/project` checks. The
+//! crate is separate from `support`, so that the tests of small crates do not depend on the whole server.
 //!
-//! `TEST_SECONDS_MAX` sets another limit, and 0 removes it: for a debugger, or for long runs of the simulators.
+//! `TEST_SECONDS_MAX` overrides the timeout, and 0 disables it, for a debugger or for long simulator runs.
 
 use std::time::Duration;
 
-/// The slowest test program takes a fifth of this on two cores.
+/// Default timeout. The slowest test binary takes a fifth of this on two cores.
 const SECONDS_MAX: u64 = 1_200;
 
 ctor::declarative::ctor! {

@@ -1,7 +1,7 @@
-//! `.metadata.yml` in a folder of configs: what they have beside their texts. It has the format of the list in exported
-//! archives, so an unpacked export can be pushed, and a packed folder can be imported.
+//! `.metadata.yml` in a config directory: the attributes of the configs. It has the same format as in exported
+//! archives, so an unpacked export can be pushed, and a zipped directory can be imported.
 //!
-//! Only configs that have more than a text and the type that follows from their name are in it.
+//! Configs that have only content and the type implied by their name are omitted.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,20 +13,20 @@ use crate::config::tree::write_file;
 use domain::archive::{About, LIST, read_list, write_list};
 use domain::model::{Attributes, ConfigType};
 
-/// The list of a folder.
+/// The metadata file of a config directory.
 pub(super) struct List {
     path: PathBuf,
-    /// The text of the file; empty if there is none.
+    /// Raw contents of the file; empty if it does not exist.
     text: Vec<u8>,
     /// Configs by GROUP/DATA_ID.
     configs: BTreeMap<String, About>,
 }
 
 impl List {
-    /// Reads the list of a folder, which may lack one.
+    /// Reads the metadata file of a directory. The file is optional.
     ///
     /// # Errors
-    /// It cannot be read, or is not such a list.
+    /// The file is unreadable or invalid.
     pub(super) fn read(dir: &Path) -> Result<List, Failure> {
         let path = dir.join(LIST);
         let text = match fs::read(&path) {
@@ -39,12 +39,12 @@ impl List {
         Ok(List { path, text, configs })
     }
 
-    /// The config at this path, if the list has it.
+    /// Returns the metadata of the config at this path, if any.
     pub(super) fn get(&self, path: &str) -> Option<&About> {
         self.configs.get(path)
     }
 
-    /// Notes what a config has beside its text. Returns the names of the attributes that differ from those noted before.
+    /// Records the attributes of a config. Returns the names of the attributes that changed.
     pub(super) fn note(
         &mut self,
         group: &str,
@@ -72,7 +72,7 @@ impl List {
         differences
     }
 
-    /// Writes the list without the configs that the folder does not have. If nothing is left, the file is deleted.
+    /// Writes the metadata file, omitting configs that are not in the directory. Deletes the file if no entries remain.
     ///
     /// # Errors
     /// The file cannot be written.

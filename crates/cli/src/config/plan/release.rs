@@ -1,15 +1,15 @@
-//! Sends a whole plan as one release: clients get all of it or nothing.
+//! Sends a complete plan as one atomic release.
 
 use super::{Desired, PublishPlan, prepared};
 use crate::{Context, Failure};
 use client::{Attributes, ClientError, Condition, Config, ConfigChange, Listed, NewConfig, Released, Route};
 
-/// Maximum number of configs that servers change together.
+/// Maximum number of configs that a server changes atomically.
 const CHANGES_MAX: usize = 1_000;
-/// Maximum size of their texts, in bytes. An entry of the log has 12 MiB, and a request 32 MiB.
+/// Maximum total content size of one request, in bytes. A log entry is limited to 12 MiB, and a request to 32 MiB.
 const BYTES_MAX: usize = 8 << 20;
 
-/// Changes that fit one request.
+/// A batch of changes that fits in one request.
 #[derive(Default)]
 struct Part<'a> {
     /// Each config with the version that it replaces.
@@ -18,7 +18,7 @@ struct Part<'a> {
     bytes: usize,
 }
 
-/// The last part, or a new one if that has no room for another change of this size.
+/// Returns the last batch, or a new one if a change of this size does not fit in it.
 fn with_room<'p, 'a>(parts: &'p mut Vec<Part<'a>>, bytes: usize) -> &'p mut Part<'a> {
     let has_room = |part: &Part<'_>| {
         part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
@@ -32,7 +32,7 @@ fn with_room<'p, 'a>(parts: &'p mut Vec<Part<'a>>, bytes: usize) -> &'p mut Part
 }
 
 impl PublishPlan {
-    /// Deletions come last, because a new config may be the successor of a deleted one.
+    /// Splits the plan into batches. Deletions come last, because a new config may replace a deleted one.
     fn parts(&self) -> Vec<Part<'_>> {
         let mut parts = Vec::new();
         let new = self.new.iter().map(|it| (it, None));
@@ -46,13 +46,13 @@ impl PublishPlan {
         parts
     }
 
-    /// Number of steps in which clients get the changes.
+    /// Number of batches in which clients receive the changes.
     pub(super) fn entries(&self) -> usize {
         self.parts().len()
     }
 
-    /// Makes the changes, in several parts with one id if they are many. `None` if the server cannot do that; then nothing was
-    /// changed.
+    /// Applies the changes, in several batches with one release ID if there are many. Returns `None` without changing
+    /// anything if the server does not support this.
     pub(super) async fn release(
         &self,
         context: &mut Context,
@@ -145,7 +145,7 @@ impl Part<'_> {
         if released.is_some() || *route != Route::default() || !is_alone || changes.len() < 2 {
             return Ok(released);
         }
-        // Version 0.3 has no releases, but changes several configs together.
+        // Version 0.3 has no releases, but can change several configs atomically.
         let is_done = context
             .client
             .change_together(namespace, &changes, message)
@@ -154,7 +154,7 @@ impl Part<'_> {
     }
 }
 
-/// An error that says which config it is about.
+/// Adds the config's name to an error.
 fn named(name: &str, error: ClientError) -> ClientError {
     match error {
         ClientError::Conflict(why) => ClientError::Conflict(format!("{name}: {why}")),

@@ -1,4 +1,4 @@
-//! Everything that publishing a proposal would do, as a text for whoever decides on it.
+//! Renders all effects of publishing a proposal as text for the reviewer.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use domain::model::date_time;
 /// One revision of a proposal, as the server describes it.
 pub(super) struct Review {
     pub(super) proposal: Value,
-    /// One for each of its configs; none if the proposal has ended and given up its texts.
+    /// The contents, one per config; empty if the proposal is closed and its contents were discarded.
     pub(super) texts: Value,
 }
 
@@ -18,7 +18,8 @@ impl Review {
         self.proposal["revision"].as_u64().unwrap_or_default()
     }
 
-    /// The author wrote most of this text, so nothing in it can move the cursor or pass for another line.
+    /// Renders the review. Most of the text comes from the author, so it is escaped: it cannot move the cursor or forge
+    /// a line.
     pub(super) fn text(&self) -> String {
         let proposal = &self.proposal;
         let (author, reason) = (line(proposal, "author"), line(proposal, "reason"));
@@ -56,7 +57,7 @@ impl Review {
     }
 }
 
-/// The change of one config or variant.
+/// Renders the change of one config or gray version.
 fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     let place = ["namespaceId", "groupName", "dataId"].map(|part| line(config, part));
     let mut text = format!("\n{}", place.join("/"));
@@ -76,7 +77,7 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         text.push_str(&format!("warning: {}\n", line(proposed, "syntaxError")));
     }
     if has_ended && proposed["isOutdated"] == true {
-        // The config has moved on, so the difference is the one to the text that the proposal was made from.
+        // The config has changed since, so the diff is against the content that the proposal was based on.
         return text + &from(&proposed["base"]);
     }
     if proposed["live"].is_null() {
@@ -95,7 +96,7 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
 
 fn attributes(proposed: &Value) -> String {
     let Some(changes) = proposed["changedAttributes"].as_array() else {
-        // Servers of version 0.3 tell only the new values.
+        // Version 0.3 servers return only the new values.
         let (kind, others) = (&proposed["type"], &proposed["attributes"]);
         return escape(&format!("type: {kind}; all other attributes: {others}")) + "\n";
     };
@@ -146,7 +147,7 @@ pub(in crate::config) fn escape_lines(text: &str) -> String {
     lines.collect()
 }
 
-/// Writes characters that a terminal obeys, that reorder text or that have no width as `\u{1b}`.
+/// Escapes terminal control characters, bidirectional controls and zero-width characters, in the form `\u{1b}`.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {

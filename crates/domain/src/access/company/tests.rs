@@ -1,4 +1,4 @@
-//! Users who log in with accounts of the company.
+//! Tests of users with external accounts.
 
 use super::*;
 use crate::access::{ADMINISTRATOR, Actions, Edit};
@@ -58,7 +58,7 @@ fn an_account_keeps_its_user_and_each_login_replaces_its_roles() {
     );
     assert_eq!(directory.source_of("ann").map(AsRef::as_ref), Some(LDAP));
     assert_eq!(directory.source_of("nacos"), None);
-    // The same again writes nothing, even with another name there.
+    // A repeated login writes nothing, even if the account was renamed at the source.
     assert_eq!(edit(&mut directory, 3, &login("anna", "1", &["shop"])), Ok(0));
     assert_eq!(
         edit(&mut directory, 4, &login("anna", "1", &[ADMINISTRATOR])),

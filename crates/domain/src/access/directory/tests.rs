@@ -1,4 +1,4 @@
-//! The rules of the directory, and rebuilding it from its changes.
+//! Tests of the directory's rules, and of rebuilding it from its changes.
 
 use super::*;
 use crate::access::resource::Kind;

@@ -1,8 +1,8 @@
-//! Versions of an MCP server that clients do not get: a draft, and versions that were taken offline.
+//! MCP server versions that are hidden from clients: the draft, and versions that were taken offline.
 //!
-//! They have configs like the others, but the summary lists them in a field of its own. Gateways, and servers of Nacos,
-//! know only the list of the published ones. A server that has only a draft has neither a latest version nor a protocol in
-//! its summary, so gateways pass it by.
+//! They have configs like other versions, but the summary lists them in a separate field. Gateways and Nacos servers
+//! read only the list of published versions. A server that has only a draft has neither a latest version nor a protocol
+//! in its summary, so gateways skip it.
 
 use serde_json::{Value, json};
 
@@ -13,14 +13,14 @@ use crate::ai::{list, text, utc};
 
 const FIELD: &str = "hiddenVersions";
 
-/// A change of the state of a version.
+/// A state transition of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Turn {
     /// Publishes a draft.
     Submit,
     /// Publishes a version that was submitted before.
     Publish,
-    /// As [`Turn::Publish`], and the version becomes the latest one, even if others are greater.
+    /// Like [`Turn::Publish`], and the version becomes the latest, even if higher versions exist.
     MakeLatest,
     /// Publishes a version in any state.
     ForcePublish,
@@ -29,7 +29,7 @@ pub enum Turn {
 }
 
 impl Turn {
-    /// The state afterwards, for a version that is in the state `from`; `None` if that does not allow it.
+    /// The resulting state for a version in the state `from`; `None` if the transition is not allowed.
     pub fn state(self, from: State) -> Option<State> {
         match (self, from) {
             (Turn::Submit, State::Draft)
@@ -42,7 +42,7 @@ impl Turn {
 }
 
 impl Summary {
-    /// The version after the greatest one.
+    /// The version that follows the highest one.
     pub fn next_version(&self) -> String {
         let greatest = self
             .states()
@@ -71,7 +71,7 @@ impl Summary {
             .map(|(_, state)| state)
     }
 
-    /// The versions that clients do not get, with their states.
+    /// The versions hidden from clients, with their states.
     pub fn hidden(&self) -> impl Iterator<Item = (&str, State)> {
         let all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
         all.filter_map(|one| {
@@ -83,7 +83,7 @@ impl Summary {
         })
     }
 
-    /// All versions with their states: first those that clients do not get.
+    /// All versions with their states, hidden versions first.
     pub fn states(&self) -> impl Iterator<Item = (&str, State)> {
         let published = self.versions().map(|version| (version, State::Online));
         self.hidden().chain(published)
@@ -97,7 +97,7 @@ impl Summary {
             .map(|(version, _)| version)
     }
 
-    /// When a hidden version got its state.
+    /// When a hidden version entered its current state.
     pub fn hidden_since(&self, version: &str) -> Option<&str> {
         let mut all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
         let found = all.find(|one| text(one, "version") == Some(version))?;

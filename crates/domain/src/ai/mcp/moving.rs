@@ -1,8 +1,8 @@
-//! References to services when an MCP server is copied to another namespace.
+//! Rewrites service references when an MCP server is copied to another namespace.
 //!
-//! A reference to the server's own namespace moves with the server. A reference to any other namespace stays. To tell them
-//! apart, a stored version names its own namespace in `namespaceId`. Versions of Nacos and of earlier releases do not, so
-//! their namespace is inferred.
+//! A reference to the server's own namespace moves with the server. A reference to any other namespace is unchanged. To
+//! distinguish them, a stored version records its own namespace in `namespaceId`. Versions written by Nacos or by
+//! earlier releases do not, so their namespace is inferred.
 
 use serde_json::Value;
 
@@ -12,8 +12,8 @@ use crate::model::NamespaceId;
 
 const NAMESPACE: &str = "namespaceId";
 
-/// The content of a config for its copy in the namespace `to`; `None` if it stays as it is. `from` is the namespace of the
-/// original, if the caller knows it.
+/// Rewrites the content of a config for a copy in the namespace `to`; `None` if no change is needed. `from` is the
+/// source namespace, if known.
 pub fn moved(group: &str, content: &str, from: Option<&NamespaceId>, to: &NamespaceId) -> Option<String> {
     if group != SERVERS {
         return None;
@@ -22,7 +22,7 @@ pub fn moved(group: &str, content: &str, from: Option<&NamespaceId>, to: &Namesp
     move_to(&mut server, from, to).then(|| Value::Object(server).to_string())
 }
 
-/// As [`moved`], for a specification. Returns whether it has changed.
+/// Like [`moved`], for a specification. Returns whether it was modified.
 pub fn move_to(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
     let mut own: Vec<_> = home(server).into_iter().chain(from.cloned()).collect();
     own.retain(|namespace| namespace != to);
@@ -38,7 +38,7 @@ pub fn move_to(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId
     true
 }
 
-/// Notes the namespace of a version that refers to services.
+/// Records the namespace of a version that refers to services.
 pub fn set_home(server: &mut Object, namespace: &NamespaceId) {
     if !references(server).is_empty() {
         server.insert(NAMESPACE.to_owned(), namespace.as_public_str().into());
@@ -85,7 +85,7 @@ mod tests {
 
     use super::*;
 
-    /// A version whose back service is in `test`, with a front service there and one in `shared`.
+    /// A version with a backend service in `test`, and frontend services in `test` and `shared`.
     fn server(group: &str, service: &str) -> Value {
         let front = |namespace: &str| json!({"endpointType": "REF", "endpointData": {"namespaceId": namespace, "groupName": "g", "serviceName": "gate"}});
         json!({"name": "stock", "remoteServerConfig": {

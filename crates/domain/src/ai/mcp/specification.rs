@@ -1,4 +1,4 @@
-//! What the registry adds to the specification of a version before it is stored.
+//! Fields that the registry adds to the specification of a version before storing it.
 
 use serde_json::{Value, json};
 
@@ -9,11 +9,11 @@ use super::{
 use crate::ai::{Object, text, utc, without_nulls};
 use crate::model::{NamespaceId, validate};
 
-/// Field of a version with the address for which the registry makes its service. It is stored, so that the service follows
-/// from the configs, however and whenever they are published.
+/// Field with the direct address for which the registry creates a service. It is stored so that the service can be
+/// derived from the configs, regardless of how and when they are published.
 const DIRECT: &str = "directEndpoint";
 
-/// Why an `endpointSpecification` is refused.
+/// Reason why an `endpointSpecification` is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadEndpoint {
     /// The type is unknown.
@@ -27,7 +27,7 @@ pub enum BadEndpoint {
     Address,
 }
 
-/// The service of a version that names no other.
+/// The service that the registry creates for a version that refers to no other.
 pub fn made_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
@@ -37,7 +37,7 @@ pub fn made_service(namespace: &NamespaceId, name: &str, version: &str) -> Servi
     }
 }
 
-/// The address that [`made_service`] has, if the version was released with one.
+/// The address of [`made_service`], if the version was released with a direct address.
 pub fn direct_address(server: &Object) -> Option<Address> {
     address(server.get(DIRECT)?.as_object()?)
 }
@@ -50,7 +50,7 @@ fn address(data: &Object) -> Option<Address> {
     Some((text(data, "address")?.to_owned(), port))
 }
 
-/// The specification of a client with the service that has its addresses.
+/// Adds to a client's specification the reference to the service that contains its addresses.
 ///
 /// # Errors
 /// See [`BadEndpoint`].
@@ -60,7 +60,7 @@ pub fn with_service(
     namespace: &NamespaceId,
 ) -> Result<Object, BadEndpoint> {
     let mut server = without_nulls(given.clone());
-    // Programs read a server, change it and send all of it back, also to another namespace.
+    // Clients read a server, modify it and send the entire object back, possibly to another namespace.
     if text(&server, "namespaceId").is_some() {
         move_to(&mut server, None, namespace);
     }
@@ -82,8 +82,8 @@ pub fn with_service(
                 direct = Some(address);
                 with_protocol(protocol)
             }
-            // A new version with the address of an earlier one.
-            // Or one of rnacos 0.3, which did not encode names.
+            // Either a new version with the address of an earlier one, or a version from rnacos 0.3, which did not
+            // encode names.
             (None, Some(service))
                 if server_in(&service.service).as_deref() == Some(name)
                     && (direct.is_some() || validate::service_name(&service.service).is_err()) =>
@@ -103,9 +103,9 @@ pub fn with_service(
 
 /// Where a version is served.
 enum Endpoint {
-    /// By the instances of a service.
+    /// Served by the instances of a service.
     Service(ServiceRef),
-    /// At one address, with its protocol.
+    /// Served at one address, with its protocol.
     Direct(Address, Option<String>),
 }
 
@@ -128,7 +128,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, BadEndpoint> {
     }
 }
 
-/// Adds the id, the time, and the references to its tools and resources to a specification.
+/// Adds the ID, the timestamp, and the references to its tools and resources to a specification.
 pub fn complete(server: &mut Object, id: &str, has_tools: bool, has_resources: bool, now_ms: i64) {
     let version = version_of(server).unwrap_or_default().to_owned();
     let parts = [

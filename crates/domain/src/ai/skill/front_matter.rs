@@ -1,7 +1,8 @@
-//! Reads the block between two lines `---` at the beginning of `SKILL.md`.
+//! Parses the front matter of `SKILL.md`: the block between the two `---` lines at the start.
 //!
-//! It should be YAML. Coding agents and Nacos also accept lines such as `description: Use when: …`, so many skills have
-//! them. If the block is not YAML as a whole, each entry is read alone, and one that is not YAML counts as plain text.
+//! The block should be YAML, but coding agents and Nacos also accept lines such as `description: Use when: …`, so many
+//! skills have them. If the block is not valid YAML, each entry is parsed separately, and an invalid entry is treated
+//! as plain text.
 
 use std::collections::BTreeMap;
 
@@ -9,18 +10,18 @@ use saphyr_parser::{Event, Parser};
 
 use super::BadSkill;
 
-/// The fields that the registry reads. A dot separates a field from the one that contains it.
+/// The fields that the registry reads. A dot denotes a nested field.
 const WANTED: [&str; 4] = ["name", "description", "version", "metadata.version"];
 
 /// A value that is not blank.
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) text: String,
-    /// Its line in the file, from 1.
+    /// Line number in the file, starting at 1.
     pub(super) line: usize,
 }
 
-/// Those of [`WANTED`] that the block has.
+/// The [`WANTED`] fields that are present in the block.
 pub(super) type Fields = BTreeMap<&'static str, Field>;
 
 /// Reads the fields of a `SKILL.md`.
@@ -42,7 +43,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, BadSkill> {
     Ok(fields)
 }
 
-/// The block, and the text from the second line `---` on.
+/// Splits the file into the block and the remainder, which starts at the second `---` line.
 fn split(main: &str) -> Option<(&str, &str)> {
     let (first, rest) = main.split_once('\n')?;
     if first.trim_start_matches('\u{feff}').trim_end() != "---" {
@@ -58,7 +59,7 @@ fn split(main: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// Whether two files differ at most in a line `version:` of the block. Nacos and rnacos 0.3 write that line.
+/// Whether two files differ at most in the `version:` line of the block. Nacos and rnacos 0.3 write that line.
 pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
         let (yaml, rest) = split(std::str::from_utf8(main).ok()?)?;
@@ -68,7 +69,8 @@ pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     without_version(one).is_some_and(|one| Some(one) == without_version(other))
 }
 
-/// Adds the fields of a mapping that begins in this line. Returns false, and adds nothing, if the text is none.
+/// Adds the fields of the mapping that starts at `first_line`. Returns false, and adds nothing, if the text is not a
+/// mapping.
 fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> bool {
     // For each open collection: `None` for a list; for a mapping, the key whose value comes next.
     let mut open: Vec<Option<Option<String>>> = Vec::new();
@@ -112,7 +114,7 @@ fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -
     true
 }
 
-/// Reads each entry alone. An entry is a line and those after it that are indented more.
+/// Parses each entry separately. An entry is a line and the more deeply indented lines that follow it.
 fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> Result<(), BadSkill> {
     let indent = |line: &str| line.len() - line.trim_start().len();
     let is_filler = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');

@@ -1,4 +1,4 @@
-//! Skills that people have, and files that somebody has made to do harm.
+//! Tests with real-world skills and malicious zip files.
 
 use std::time::{Duration, Instant};
 
@@ -99,7 +99,7 @@ fn front_matter_is_read_as_people_write_it() {
         "{name: a, description: 'Use when: asked', version: v2.1}\n",
         "base: &x 1\nother: *x\nname: a\ntools:\n- name: b\ndescription: 'Use when: asked'\nmetadata: {version: 2.1}\n",
         "name: 'a'\n# note\ndescription: Use when:\n  asked\nhint: [a] [b]\nmetadata:\n  by: a: b\n  version: 2.1.0\n",
-        // As rnacos 0.3 has stored an indented block.
+        // An indented block as stored by rnacos 0.3.
         "  name: a\n  description: 'Use when: asked'\nversion: 2.1.0\n",
     ] {
         let main = format!("---\n{block}---\nText\n");

@@ -1,4 +1,4 @@
-//! Rules for publishing and removing, case by case.
+//! Tests of the rules for publishing and removing.
 
 use super::*;
 use crate::model::NamespaceId;
@@ -149,7 +149,7 @@ fn compare_and_set_inserts_what_is_absent_and_refuses_another_md5() {
         Err(PublishRefusal::CasMismatch)
     );
     assert!(publish(present, &cas(Md5::of(b"new")), numbers(2)).is_ok());
-    // The expected MD5 is compared with the variant, not with the formal version.
+    // The expected MD5 is compared with the gray version, not with the stable version.
     let beta = Publish {
         variant: Variant::beta("10.0.0.1"),
         ..cas(Md5::of(b"any"))
@@ -254,7 +254,7 @@ fn variants_are_tried_by_priority_and_limited() {
     };
     assert_eq!(grays.select(&client).map(|gray| &*gray.name), Some("beta"));
 
-    // A changed rule is noticeable even if the content stays the same.
+    // A changed rule is visible to clients even if the content stays the same.
     let moved = Publish {
         variant: Variant::beta("10.0.0.2"),
         ..publish_of("v1", 2)

@@ -9,17 +9,17 @@ use super::{Distro, VERIFY_MS};
 use crate::distro::GRACE_MS;
 use crate::distro::message::{Heard, Message};
 
-/// Maximum number of buckets asked for at a time. One page of each fits into the peer's queue.
+/// Maximum number of buckets per request. One page of each fits into the peer's queue.
 const BUCKETS_PER_ASK: usize = 16;
 
 /// Buckets of one origin that are being fetched from a peer.
 #[derive(Debug)]
 pub(super) struct Pull {
-    /// Not asked for yet.
+    /// Buckets not yet requested.
     to_ask: BTreeSet<usize>,
-    /// Asked for.
+    /// Buckets already requested.
     asked: BTreeSet<usize>,
-    /// Partly received: the bucket and the last record received of it.
+    /// Partially received buckets, each with its last received record.
     rest: Vec<(usize, RecordKey)>,
     /// The lowest revision up to which any received bucket is complete.
     through: Revision,
@@ -36,8 +36,8 @@ impl Distro {
     ) {
         let living: BTreeSet<Origin> = self.peers.values().filter_map(|peer| peer.origin).collect();
         let me = self.me.node;
-        // Records of an earlier run of this node are copies like any others: they are kept for the grace period, and
-        // this run does not take them over as its own.
+        // Records of an earlier run of this node are ordinary copies: they are kept for the grace period, and this run
+        // does not adopt them as its own.
         let own = self.me;
         let others = heard.into_iter().filter(|heard| {
             heard.origin.node != me || (heard.origin.boot < own.boot && !has(Bug::OwnBootIgnored))
@@ -59,7 +59,7 @@ impl Distro {
             let ours = registry.known(origin);
             let compare = if Some(origin) == peer.origin {
                 peer.load_to.get_or_insert(known);
-                // If the revisions differ, changes are still on their way and a difference means nothing.
+                // If the revisions differ, changes are still in flight and a digest mismatch is expected.
                 ours == known || begin_again
             } else {
                 let given_up = self.given_up.get(&origin.node);
@@ -69,12 +69,12 @@ impl Distro {
                 }
                 // A connected origin is the better source of its own records. Of two nodes that know the same revision,
                 // only one fetches from the other. The exception is a record received ahead of its batch, which only
-                // one of them may have; asking then does no harm.
+                // one of them may have; an extra request is then harmless.
                 let has_early_record = newest > known || registry.newest_of(origin) > ours;
                 let gives_way = from < me || has_early_record;
                 !living.contains(&origin) && (known > ours || (known == ours && gives_way))
             };
-            // A fetch in progress already returns the present state.
+            // A fetch in progress already returns the current state.
             if !compare || peer.pulls.contains_key(&origin) {
                 continue;
             }
@@ -90,7 +90,7 @@ impl Distro {
         self.ask(now_ms, registry, from);
     }
 
-    /// Notes which origins a peer is connected to, and for how long the others have been unreachable.
+    /// Records which origins a peer is connected to, and how long the others have been unreachable.
     fn note_hearing(&mut self, now_ms: u64, from: u64, others: &[Heard], living: &BTreeSet<Origin>) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
@@ -121,7 +121,7 @@ impl Distro {
         }
     }
 
-    /// Asks for the next buckets that differ. Once all are received, updates the known revision and ends the fetch.
+    /// Requests the next differing buckets. Once all are received, updates the known revision and ends the fetch.
     pub(super) fn ask(&mut self, now_ms: u64, registry: &mut Registry, from: u64) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;

@@ -1,4 +1,4 @@
-//! Exchange of the stamps with which nodes show changed services.
+//! Exchange of the stamps that nodes attach to changed services.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +11,11 @@ use crate::distro::message::Message;
 
 /// Maximum number of stamps in a message.
 const STAMPS_COUNT: usize = 1_024;
-/// Interval at which stamps are sent, ms. A service that changes all the time is sent once per interval.
+/// Interval at which stamps are sent, in milliseconds. A constantly changing service is sent once per interval.
 const STAMPS_MS: u64 = 1_000;
-/// After this time a message has either arrived or its stream was closed, ms.
+/// After this many milliseconds, a message has either arrived or its stream was closed.
 const ARRIVED_MS: u64 = 3 * SILENT_MS;
-/// Maximum number of stamps sent at a time to members that were away when they changed.
+/// Maximum number of stamps resent at a time to members that were disconnected when the stamps changed.
 const STAMPS_AGAIN: usize = 8 * STAMPS_COUNT;
 
 /// Stamps that have to be sent.
@@ -25,9 +25,9 @@ pub(super) struct Stamps {
     since_ms: u64,
     /// Services whose stamps a member has missed because it was not connected.
     missed: BTreeSet<ServiceKey>,
-    /// Services whose stamps were sent in the present period and in the one before. They may be lost if a stream ends.
+    /// Services whose stamps were sent in the current and the previous period. They may be lost if a stream closes.
     sent: [BTreeSet<ServiceKey>; 2],
-    /// When the present period began, monotonic ms.
+    /// Start of the current period, in monotonic milliseconds.
     sent_since_ms: u64,
 }
 
@@ -41,7 +41,7 @@ impl Stamps {
         }
     }
 
-    /// A stream was closed. Stamps that were sent recently must be sent again.
+    /// Handles a closed stream: recently sent stamps must be sent again.
     pub(super) fn may_be_lost(&mut self) {
         self.missed.extend(self.sent.iter().flatten().cloned());
     }

@@ -1,9 +1,9 @@
 //! Simulates several nodes, their clients and a faulty network in virtual time, controlled by a seed.
 //!
-//! Nodes crash, alone or all at once, lose their disks, are suspended, or are cut off from others. Clients register,
-//! send beats, move, deregister and die. During this, the stamps of a service may only rise on each node, and every
-//! node that answers must show all instances that are alive. After all faults are repaired, all nodes must show exactly
-//! these instances, with stamps above those of any other list that a node has ever shown.
+//! Nodes crash, alone or all together, lose their disks, are suspended, or are partitioned. Clients register, send
+//! heartbeats, move, deregister and die. Meanwhile, the stamps of a service may only increase on each node, and every
+//! node that serves reads must list all live instances. After all faults are healed, all nodes must list exactly these
+//! instances, with stamps above those of any other list that a node has ever served.
 //!
 //! `DISTRO_SEEDS=2000 cargo test -p domain --lib distro::tests::sim` runs longer; `DISTRO_SEED=7` runs one.
 
@@ -27,9 +27,9 @@ use crate::distro::{BEGINNING_MS, Distro, Message, Out, REDO_MS, responsible};
 const NODES: u64 = 3;
 const SERVICES: u64 = 6;
 const STEP_MS: u64 = 100;
-/// Distance by which the clock for lists of a restarted node starts above that of its previous run.
+/// How far the list clock of a restarted node starts ahead of its previous run.
 const RESERVED_MS: u64 = 60_000;
-/// Faults and changes of clients happen until this time.
+/// Faults and client changes are injected until this time.
 const STORM_MS: u64 = 120_000;
 /// Time after which all nodes must agree.
 const CALM_MS: u64 = 90_000;
@@ -51,7 +51,7 @@ struct Node {
 }
 
 enum Way {
-    /// Beats over HTTP.
+    /// Sends heartbeats over HTTP.
     Beats { next_ms: u64 },
     /// A connection to a node, or the time of the next attempt to connect.
     Connected {
@@ -67,7 +67,7 @@ struct Client {
     /// Since when the instance has been registered without interruption.
     known_since: Option<u64>,
     alive: bool,
-    /// When its deregistration was answered, and by which node.
+    /// When the deregistration was acknowledged, and by which node.
     deregistered: Option<(u64, u64)>,
 }
 
@@ -79,7 +79,7 @@ struct World {
     clients: Vec<Client>,
     wires: BTreeMap<(u64, u64), VecDeque<(u64, Message)>>,
     cut: BTreeMap<(u64, u64), u64>,
-    /// When the last network partition was repaired.
+    /// When the last network partition was healed.
     mended_ms: u64,
     /// Pairs of nodes with an open stream.
     streams: BTreeSet<(u64, u64)>,
@@ -91,7 +91,7 @@ struct World {
     services: Vec<ServiceKey>,
     /// Maximum number of clients at a time. If it is small, nodes are often without any.
     clients_max: usize,
-    /// True if nodes save their records on the disk.
+    /// True if nodes persist their records.
     keeps: bool,
     trace: bool,
 }
@@ -107,12 +107,12 @@ fn pair(a: u64, b: u64) -> (u64, u64) {
     (a.min(b), a.max(b))
 }
 
-/// What a node has on its disk.
+/// The persistent state of a node.
 #[derive(Clone, Copy, Default)]
 struct Mark {
-    /// Far above all stamps of lists that the node drew.
+    /// Far above all list stamps that the node has issued.
     reserved: u64,
-    /// Lead of its clock for operations over its wall clock, ms.
+    /// How far the operation clock is ahead of the wall clock, in milliseconds.
     ahead_ms: u64,
 }
 
@@ -120,7 +120,7 @@ fn wall(now_ms: u64, skew_ms: u64) -> u64 {
     1_000_000_000 + now_ms + skew_ms
 }
 
-/// A node that starts.
+/// Creates a freshly started node.
 fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Mark) -> Node {
     let me = Origin { node: id, boot };
     let wall_ms = wall(now_ms, skew_ms);
@@ -142,7 +142,7 @@ fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Mark) -> Node {
 }
 
 impl Node {
-    /// Whether readers get an answer.
+    /// Whether the node serves reads.
     fn answers(&self, now_ms: u64) -> bool {
         self.up && !self.distro.is_loading() && !self.distro.awaits_clients(now_ms)
     }
@@ -192,7 +192,7 @@ impl World {
         }
         self.all_agree();
         self.nobody_stays_below();
-        // Some change may be on its way at any moment, but none takes a second.
+        // A change may be in flight at any moment, but none takes a second.
         let end = self.now_ms + 1_000;
         while !self.copies_are_true() {
             assert!(
@@ -215,7 +215,7 @@ impl World {
         self.clients.iter().filter(|client| client.alive).count()
     }
 
-    /// The present time on a node.
+    /// The current time on a node.
     fn clock(&self, id: u64) -> u64 {
         BEGINNING_MS + self.now_ms - self.nodes[&id].started_ms
     }
@@ -224,7 +224,7 @@ impl World {
         self.random.random_range(0..1_000) < per_mille
     }
 
-    /// Causes faults, and lets clients come and go.
+    /// Injects faults, and adds and removes clients.
     fn disturb(&mut self) {
         if self.alive() < self.clients_max && self.clients.len() < 60 && self.chance(80) {
             self.new_client();
@@ -308,7 +308,7 @@ impl World {
                         let last = node.stamps.insert(service, stamp).unwrap_or_default();
                         assert!(stamp > last, "seed {}: a stamp does not rise", self.seed);
                     }
-                    // In the simulation the connection is always alive and answers at once.
+                    // In the simulation the connection is always alive and responds immediately.
                     RegistryEvent::Covered(connection) => node.registry.reassert(now, &connection),
                     _ => {}
                 }
@@ -473,7 +473,7 @@ impl World {
         });
     }
 
-    /// The id of a new connection. Each client has its own address.
+    /// The ID of a new connection. Each client has its own address.
     fn connection_of(&mut self, place: usize) -> Arc<str> {
         self.connections += 1;
         format!("{0}_10.1.0.{place}_{0}", self.connections).into()
@@ -494,7 +494,8 @@ impl World {
         if chosen == id || serves { chosen } else { id }
     }
 
-    /// The forwarding node receives the new record before all others; false if it does not know the node that made it.
+    /// Delivers the new record to the forwarding node before all others; false if that node does not know the record's
+    /// origin.
     fn tell_asked(&mut self, asked: u64, by: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let registry = &self.nodes[&by].registry;
         let (origin, record) = (registry.me(), registry.record_of(service, endpoint));
@@ -593,7 +594,7 @@ impl World {
         client.known_since = held.then_some(now);
     }
 
-    /// The client sends no beats for so long that it becomes unhealthy or is removed.
+    /// The client sends no heartbeats for so long that it becomes unhealthy or is removed.
     fn sleep(&mut self, place: usize) {
         let until = self.now_ms + self.random.random_range(10_000..40_000);
         if let Way::Beats { next_ms } = &mut self.clients[place].way {
@@ -706,8 +707,8 @@ impl World {
         }
     }
 
-    /// No partition lasts as long as the grace period. An instance that is alive and has been registered for a while
-    /// must therefore be shown by every node that has finished loading and was not cut off a moment ago.
+    /// No partition lasts as long as the grace period. A live instance that has been registered for a while must
+    /// therefore be listed by every node that has finished loading and was not recently partitioned.
     fn nobody_is_missing(&self) {
         const SETTLED_MS: u64 = 14_000;
         /// By this time, a node that started during a partition has loaded from all others.
@@ -745,7 +746,7 @@ impl World {
         }
     }
 
-    /// Records the lists that are shown at present.
+    /// Records the lists that are currently served.
     fn check_views(&mut self) {
         for (id, node) in &self.nodes {
             if !node.answers(self.clock(*id)) {
@@ -764,7 +765,7 @@ impl World {
         }
     }
 
-    /// A client that has received an earlier list, from any node, must accept the present one as newer.
+    /// A client that has received an earlier list, from any node, must accept the current one as newer.
     fn nobody_stays_below(&self) {
         for (id, node) in &self.nodes {
             for (service, ever) in &self.ever {

@@ -15,7 +15,7 @@ struct Node {
     started_ms: u64,
 }
 
-/// Nodes whose messages arrive at once.
+/// A group of nodes whose messages are delivered immediately.
 #[derive(Default)]
 struct Nodes {
     nodes: BTreeMap<u64, Node>,
@@ -163,7 +163,7 @@ fn nodes_that_all_restart_wait_for_their_clients_and_one_that_does_alone_does_no
         nodes.at(id, |node, now_ms| node.distro.await_clients(now_ms + REDO_MS));
     }
     nodes.pass(1_000);
-    // One of them has returned; the others may still be on their way.
+    // One client has registered again; the others may still follow.
     nodes.register(1, &Owner::Connection("c".into()), 1);
     nodes.pass(1_000);
     for id in 1..=3 {
@@ -272,7 +272,7 @@ fn a_node_with_a_new_disk_waits_for_clients_as_long_as_the_others() {
         nodes.start(id, 3);
         nodes.at(id, |node, now_ms| node.distro.await_clients(now_ms + REDO_MS));
     }
-    // First at once, then long after the others have found that no node has complete data.
+    // First immediately, then long after the others have found that no node has complete data.
     for after_ms in [100, 8_000] {
         nodes.pass(after_ms);
         nodes.start(3, 3);
@@ -312,7 +312,7 @@ fn nobody_stays_below_what_another_node_showed_between_two_changes() {
     for id in 1..=3 {
         assert!(stamp(&mut nodes, id) > between, "node {id}");
     }
-    // A member that was away when a stamp was sent receives it later.
+    // A member that was down when a stamp was sent receives it later.
     nodes.stop(2);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.pass(3_000);
@@ -325,7 +325,7 @@ fn nobody_stays_below_what_another_node_showed_between_two_changes() {
     assert!(stamp(&mut nodes, 2) >= highest);
 }
 
-/// Two nodes are not connected, and one of them was restarted, so that its clock for lists is a minute ahead.
+/// Two nodes are not connected, and one of them was restarted, so that its list clock is a minute ahead.
 #[test]
 fn what_is_deregistered_stays_away_though_another_node_is_ahead() {
     let mut nodes = Nodes::of(2);

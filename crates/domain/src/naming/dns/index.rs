@@ -1,4 +1,4 @@
-//! The listed services by their full names in DNS, and the names above them.
+//! Index of the listed services by full DNS name, including the parent names.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -14,7 +14,7 @@ use super::super::service_table::{Seeded, ServiceTable};
 use super::super::view::Filter;
 use super::targets::DnsService;
 
-/// The longest text that completes a name to a full one.
+/// The longest suffix that expands a short name to a full name.
 const DEFAULTS: &str = ".default_group.public";
 /// The map releases memory when it uses less than this fraction (1/4) of its capacity.
 const ROOM_MAX: usize = 4;
@@ -22,26 +22,26 @@ const ROOM_MAX: usize = 4;
 #[derive(Debug)]
 pub(in crate::naming) struct DnsIndex {
     namespaces: Namespaces,
-    /// Secret, so that nobody can construct two names with the same hash.
+    /// Secret hash seed, so that an attacker cannot construct colliding names.
     seed: u64,
-    /// By a 128-bit hash of the name. With the names as keys, each question would wait for memory once more, and the map
-    /// would read all names whenever it grows.
+    /// Keyed by a 128-bit hash of the name. With names as keys, each query would cost an additional cache miss, and
+    /// growing the map would read all names.
     nodes: HashMap<u128, Node, Seeded>,
 }
 
-/// A name. It exists while it has services, or names below it.
+/// A DNS name. It exists while it has services or child names.
 #[derive(Debug, Default)]
 struct Node {
     /// Number of services with a longer name that ends in this one.
     below: usize,
-    /// Services with this full name, sorted. There is nearly always one at most.
+    /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
-    /// What the last question found, until one of the services changes. The second is for [`Form::Service`], which only
-    /// services of the default group have.
+    /// Cached lookup results, valid until one of the services changes. The second entry is for [`Form::Service`], which
+    /// only services of the default group have.
     known: [Option<Meaning>; 2],
 }
 
-/// The parts of a service that a name contains.
+/// The form of a DNS name: which parts of the service key it contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
     Full,
@@ -49,7 +49,7 @@ pub(super) enum Form {
     Service,
 }
 
-/// Whom a name of one form means.
+/// The result of resolving a name in one form.
 #[derive(Clone, Debug)]
 pub(super) enum Meaning {
     Service(Arc<DnsService>),
@@ -58,7 +58,7 @@ pub(super) enum Meaning {
     Nobody,
 }
 
-/// Why a service is not in the index.
+/// The reason why a service is not in the index.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Unfit {
     Namespace,
@@ -138,14 +138,14 @@ impl DnsIndex {
         }
     }
 
-    /// Takes note that readers see a change of this service.
+    /// Invalidates the cached lookups after a visible change to this service.
     pub(in crate::naming) fn changed(&mut self, key: &ServiceKey) {
         if let Some(node) = self.nodes.get_mut(&self.hash(full_name(key).as_bytes())) {
             node.known = Default::default();
         }
     }
 
-    /// Whom a name of this form means, and whether there are names below it.
+    /// Resolves a name in the given form. Also returns whether it has child names.
     pub(super) fn meaning(&mut self, name: &str, form: Form, services: &ServiceTable) -> (Meaning, bool) {
         let hash = self.hash_as(name, form);
         let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
@@ -164,7 +164,7 @@ impl DnsIndex {
         (known.clone(), node.below > 0)
     }
 
-    /// The service that a name means in any form, without a look at its instances.
+    /// Returns the service that a name resolves to in any form, without reading its instances.
     pub(super) fn owner(&self, name: &str) -> Option<&ServiceKey> {
         let mut winners = Form::ALL.into_iter().filter_map(|form| {
             let node = self.nodes.get(&self.hash_as(name, form)?)?;
@@ -179,7 +179,7 @@ impl DnsIndex {
         node.map_or(&[], |node| &node.services)
     }
 
-    /// The hash of the full name that a name of this form stands for; `None` if the name is too long for DNS.
+    /// Returns the hash of the full name that a name in this form expands to; `None` if the name is too long for DNS.
     fn hash_as(&self, name: &str, form: Form) -> Option<u128> {
         let mut buffer = [0; dns::NAME_MAX + DEFAULTS.len()];
         let omitted = form.omitted();
@@ -202,10 +202,10 @@ impl DnsIndex {
 }
 
 impl Form {
-    /// In the order of precedence.
+    /// All forms, in order of precedence.
     pub(super) const ALL: [Form; 3] = [Form::Full, Form::Group, Form::Service];
 
-    /// The end of the full name that this form leaves out.
+    /// Returns the suffix of the full name that this form omits.
     fn omitted(self) -> &'static str {
         match self {
             Form::Full => "",
@@ -230,12 +230,12 @@ impl Form {
     }
 }
 
-/// No service wins.
+/// The name matches several services, and none takes precedence.
 struct Disputed;
 
-/// Chooses among services with the same full name. `a.b.c` is first the service `a` of the group `b.c`, and then `a.b` of
-/// `c`. The remaining ones differ only in case. The winner is in lower case wherever they differ, so `DEFAULT_GROUP` is no
-/// obstacle.
+/// Selects among services with the same full name. For `a.b.c`, service `a` in group `b.c` takes precedence over
+/// service `a.b` in group `c`. The remaining candidates differ only in case. The winner is the one that is lower case
+/// at every position where they differ, so `DEFAULT_GROUP` does not disqualify it.
 fn winner(services: &[ServiceKey], form: Form) -> Result<Option<&ServiceKey>, Disputed> {
     let fitting = services.iter().filter(|key| form.fits(key));
     let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {

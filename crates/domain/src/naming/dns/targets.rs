@@ -1,8 +1,8 @@
-//! The instances of a service as DNS shows them: addresses, and hosts with port and weight.
+//! The DNS view of the instances of a service: addresses, and hosts with port and weight.
 //!
-//! Each list is sorted by a hash that all nodes share, and is read as a ring. If a message cannot hold a whole list, an
-//! asker gets the part that begins at the hash of its own address. That part is the same on every node, and an instance
-//! that comes or goes moves at most one other in or out of it.
+//! Each list is sorted by a hash that is the same on all nodes, and is read as a ring. If the full list does not fit in
+//! a response, a client gets the subset that starts at the hash of its own address. That subset is the same on every
+//! node, and adding or removing an instance moves at most one other instance into or out of it.
 
 use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -14,16 +14,17 @@ use crate::model::{ServiceKey, address, dns};
 
 use super::super::view::View;
 
-/// One state of a service.
+/// A snapshot of a service for DNS queries.
 #[derive(Debug)]
 pub struct DnsService {
     /// The service.
     pub key: ServiceKey,
-    /// Made by the first reader, because it takes milliseconds for a large service, and the registry is unlocked by then.
+    /// Computed lazily by the first reader after the registry is unlocked, because it takes milliseconds for a large
+    /// service.
     targets: LazyLock<Targets, Box<dyn FnOnce() -> Targets + Send>>,
 }
 
-/// The instances that may get traffic. No list has an item twice.
+/// The instances that may receive traffic. The lists contain no duplicates.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Targets {
     /// For A records.
@@ -37,20 +38,20 @@ pub struct Targets {
 /// The content of an SRV record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Where the instance is.
+    /// The host of the instance.
     pub host: Host,
-    /// Its port.
+    /// The port of the instance.
     pub port: u16,
-    /// Its weight times 100, from 1 to 65,535.
+    /// The instance weight times 100, from 1 to 65,535.
     pub weight: u16,
 }
 
-/// What an instance is registered with.
+/// The host with which an instance is registered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Host {
     /// An IP address.
     Address(IpAddr),
-    /// A host name that DNS can hold, without a final dot.
+    /// A valid DNS host name, without a trailing dot.
     Name(Box<str>),
 }
 
@@ -62,14 +63,15 @@ impl DnsService {
         }
     }
 
-    /// The instances that may get traffic. Call this without the lock of the registry.
+    /// Returns the instances that may receive traffic. Do not call this while holding the registry lock.
     pub fn targets(&self) -> &Targets {
         &self.targets
     }
 }
 
 impl Targets {
-    /// The protection threshold is already applied in `view`. As in an SDK, health and weight decide after it.
+    /// The protection threshold is already applied in `view`. As in an SDK, instances are then filtered by health and
+    /// weight.
     fn of(view: &View) -> Targets {
         let serving = view.hosts.iter();
         let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_out());
@@ -83,7 +85,7 @@ impl Targets {
                 })
             })
             .collect();
-        // An instance may be registered in several clusters, or in several spellings. The highest weight stays.
+        // An instance may be registered in several clusters or with several spellings. Keep the highest weight.
         ports.sort_by_cached_key(|target| (target.place(), Reverse(target.weight)));
         ports.dedup_by_key(|target| target.place());
         let (mut v4, mut v6) = (Vec::new(), Vec::new());
@@ -103,7 +105,7 @@ impl Targets {
 }
 
 impl Host {
-    /// `None` for a host name that DNS cannot hold.
+    /// Parses an IP address or host name. Returns `None` if the host name is not valid in DNS.
     pub fn parse(text: &str) -> Option<Host> {
         if let Some(address) = address::ip(text) {
             return Some(Host::Address(address));
@@ -113,9 +115,9 @@ impl Host {
     }
 }
 
-/// An item of a ring.
+/// An item on a hash ring.
 pub trait Placed {
-    /// Its place in the ring.
+    /// Returns the position of the item on the ring.
     fn place(&self) -> u64;
 }
 
@@ -135,9 +137,10 @@ impl Placed for Target {
     }
 }
 
-/// All positions of a list of [`Targets`], beginning with those that this asker gets if not all fit.
+/// Returns all indexes of a list in [`Targets`], starting with those that this client gets if the response is
+/// truncated.
 pub fn part_for(asker: IpAddr, ring: &[impl Placed]) -> impl Iterator<Item = usize> {
-    // Another seed than that of any item, so that an instance does not always get itself.
+    // Use a different seed than any item, so that an instance does not always resolve to itself.
     let place = hash(asker, u64::MAX);
     let start = ring.partition_point(|item| item.place() < place);
     (start..ring.len()).chain(0..start)

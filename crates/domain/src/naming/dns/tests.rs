@@ -1,4 +1,4 @@
-//! Tests of the names of services: cases one by one, and random histories against a model that scans all services.
+//! Tests of DNS names: individual cases, and random histories checked against a model that scans all services.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -219,7 +219,7 @@ fn a_change_moves_at_most_one_instance_into_the_part_of_an_asker() {
 /// The services that exist, with the ports of their instances.
 type Model = BTreeMap<ServiceKey, BTreeSet<u16>>;
 
-/// All names of a service in the order of precedence, as docs/dns.md gives them.
+/// Returns all names of a service in order of precedence, as specified in docs/dns.md.
 fn names_of(key: &ServiceKey) -> [Option<String>; 3] {
     let (name, group, namespace) = (key.name(), key.group(), key.namespace_id());
     let names = [
@@ -279,7 +279,8 @@ fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, see
     }
 }
 
-/// Few names, so that they collide in all ways. The index is begun at a random step, and must be empty at the end.
+/// Uses few names, so that they collide in every way. The index is enabled at a random step and must be empty at the
+/// end.
 #[test]
 fn names_follow_the_model_through_random_histories() {
     for seed in 0..60 {

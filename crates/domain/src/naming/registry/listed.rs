@@ -1,5 +1,5 @@
-//! Index of the services that appear in lists, and the number of instances. It is updated with every change, so that
-//! the cost of a page depends on the page alone.
+//! Index of the services that appear in lists, and the instance count. It is updated on every change, so the cost of a
+//! page depends only on the page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -20,7 +20,7 @@ pub(in crate::naming) struct Listed {
     /// Approximate memory of the instances of all services, including those that readers do not see.
     pub(in crate::naming) entry_bytes: usize,
     count: usize,
-    /// The same services by their names in DNS; `None` on a node that does not answer it.
+    /// The same services by DNS name; `None` if this node does not serve DNS.
     pub(in crate::naming) dns: Option<Box<DnsIndex>>,
 }
 
@@ -51,7 +51,7 @@ impl Listed {
         }
     }
 
-    /// Takes note that readers see a change of a service.
+    /// Records a visible change to a service.
     pub(super) fn changed(&mut self, key: &ServiceKey) {
         if let Some(dns) = &mut self.dns {
             dns.changed(key);
@@ -63,8 +63,7 @@ impl Listed {
     }
 }
 
-/// Lists show services that have an instance, that lost their last one less than a minute ago, or that an operator
-/// created.
+/// A service is listed if it has an instance, lost its last one less than a minute ago, or was created by an operator.
 impl Registry {
     /// Listed services of a group, sorted by name; `None` if there are none.
     pub fn listed_in(&self, namespace: &NamespaceId, group: &str) -> Option<&BTreeSet<ServiceKey>> {
@@ -93,8 +92,8 @@ impl Registry {
         groups.flat_map(BTreeMap::values).map(BTreeSet::len).sum()
     }
 
-    /// Listed services of a namespace from a position on, sorted by group and name. Groups before it are skipped as a
-    /// whole.
+    /// Returns the listed services of a namespace from an offset, sorted by group and name. Earlier groups are skipped
+    /// without iterating over them.
     pub fn listed_from<'a>(
         &'a self,
         namespace: &NamespaceId,
@@ -159,7 +158,7 @@ impl Registry {
         self.listed.instances
     }
 
-    /// Updates the index after a service was added, removed, or got other settings.
+    /// Updates the index after a service was added, removed or reconfigured.
     pub(in crate::naming) fn relist(&mut self, key: &ServiceKey) {
         let listed = self.is_listed(key);
         self.listed.set(key, listed);
@@ -195,7 +194,7 @@ mod tests {
     #[test]
     fn pages_go_by_group_and_name() {
         let mut registry = registry();
-        // Sorted by whole names, `b-1@@…` would come before `b@@…`.
+        // When sorted by full name, `b-1@@…` would come before `b@@…`.
         for (group, name) in [("b", "y"), ("b-1", "x"), ("b", "x"), ("1", "z"), ("a", "x")] {
             add(&mut registry, &key("", group, name), 1);
         }

@@ -12,18 +12,18 @@ use super::super::view::{Filter, Tally, View, Whole};
 use super::{Kind, Registry};
 
 impl Registry {
-    /// What a reader sees of a service; `None` if the service is unknown or was removed.
+    /// Returns a reader's view of a service; `None` if the service is unknown or was removed.
     pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Option<View> {
         Some(self.services.get(service)?.view(filter))
     }
 
-    /// A copy of all visible instances of a service, which can be filtered without access to the registry.
+    /// Returns a snapshot of all visible instances of a service, which can be filtered without access to the registry.
     pub fn whole(&self, service: &ServiceKey) -> Option<Whole> {
         Some(self.services.get(service)?.whole())
     }
 
-    /// The stamp of the last visible change of a service, and its present stamp. While the first stays the same,
-    /// readers see the same. The second may have been raised without a change. `None` if the service is unknown.
+    /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the service is
+    /// unknown. The view is unchanged as long as the first is unchanged. The second may advance without a change.
     pub fn version(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
         let service = self.services.get(service)?;
         Some((service.content, service.stamp))
@@ -40,28 +40,28 @@ impl Registry {
         entry.map(Entry::highest).unwrap_or_default()
     }
 
-    /// The node whose record of the instance is valid.
+    /// Returns the origin of the winning record of an instance.
     pub fn said_by(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
         Some(self.entry(service, endpoint)?.winner()?.origin)
     }
 
-    /// The present logical time, to be sent to peers.
+    /// Returns the current logical time, to be sent to peers.
     pub fn times(&self, now_ms: u64) -> Times {
         self.clocks.now(now_ms)
     }
 
-    /// Takes note of a peer's logical time. No lower stamp is drawn from now on.
+    /// Advances the clocks to a peer's logical time, so that no lower stamp is allocated afterwards.
     pub fn hear(&mut self, now_ms: u64, times: Times) {
         self.clocks.hear(now_ms, times);
     }
 
-    /// Takes note of the time at which another node received an operation of a client. No lower stamp is drawn for
-    /// operations from now on.
+    /// Advances the operation clock to the time at which another node received a client operation, so that no later
+    /// operation gets a lower stamp.
     pub fn hear_operation(&mut self, now_ms: u64, asked: Stamp) {
         self.clocks.records.hear(now_ms, asked);
     }
 
-    /// Raises the stamp of a service for a new subscriber, who may have received a higher one from another node.
+    /// Raises the stamp of a service for a new subscriber, which may have received a higher one from another node.
     pub fn raise(&mut self, now_ms: u64, service: &ServiceKey) -> Stamp {
         match self.services.get_mut(service) {
             Some(service) => {
@@ -72,12 +72,12 @@ impl Registry {
         }
     }
 
-    /// What readers see of an instance.
+    /// Returns a reader's view of an instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<InstanceView> {
         self.services.get(service)?.seen(endpoint)
     }
 
-    /// True for a service that has instances, had some until a moment ago, or was created by an operator.
+    /// Whether a service has instances, had some until recently, or was created by an operator.
     pub fn knows(&self, service: &ServiceKey) -> bool {
         self.services.contains_key(service)
     }
@@ -88,8 +88,8 @@ impl Registry {
         service.is_some_and(|service| service.empty_since.is_none())
     }
 
-    /// Looks at the next `count` services after `after` in its namespace and returns those with instances, and the last
-    /// name that was looked at. That name is `None` if there are no more.
+    /// Scans the next `count` services after `after` in its namespace. Returns those that have instances, and the last
+    /// scanned key as a cursor, which is `None` at the end.
     pub fn populated_after(&self, after: &ServiceKey, count: usize) -> (Vec<ServiceKey>, Option<ServiceKey>) {
         let names = self
             .services
@@ -111,17 +111,17 @@ impl Registry {
         names.filter_map(|name| Some((name, self.services.get(name)?.tally())))
     }
 
-    /// Settings that operators have made for a service.
+    /// Returns the operator settings of a service.
     pub fn overlay(&self, service: &ServiceKey) -> Option<&Overlay> {
         Some(&self.services.get(service)?.overlay)
     }
 
-    /// The kind of instances that a service holds; `None` if it may take either.
+    /// Returns the kind of instances in a service; `None` if it accepts either kind.
     ///
-    /// A registration is checked against what its node knows. A service may therefore get both kinds if they are
-    /// registered at the same moment on two nodes, or on both sides of a network partition. In that case the replicated
-    /// log decides, on every node alike: the service is persistent. Its ephemeral instances are still shown and stay as
-    /// long as their clients keep them alive, but no new ones are accepted.
+    /// A registration is validated only against the local state of its node. So a service can get both kinds if they
+    /// are registered concurrently on two nodes, or on both sides of a network partition. In that case the replicated
+    /// log takes precedence on every node, and the service is persistent. Its ephemeral instances stay visible as long
+    /// as their clients keep them alive, but no new ones are accepted.
     ///
     /// [`Registry::listed_kind`] also covers a service that has just lost its last instance.
     pub fn kind(&self, service: &ServiceKey) -> Option<Kind> {

@@ -24,8 +24,8 @@ impl Registry {
         self.entry(service, endpoint)?.record(self.me, owner)
     }
 
-    /// Checks that a service may take ephemeral instances. A persistent service accepts only updates of ephemeral
-    /// instances that it already has: both kinds may have been registered at the same moment on two nodes
+    /// Checks that a service accepts ephemeral instances. A persistent service accepts only updates to its existing
+    /// ephemeral instances, which it can have if both kinds were registered concurrently on two nodes
     /// ([`Registry::kind`]).
     pub(super) fn expect_ephemeral<'a>(
         &self,
@@ -45,7 +45,7 @@ impl Registry {
         }
     }
 
-    /// Notes a sign of life that changes nothing else.
+    /// Records client activity without changing anything else.
     pub(super) fn touch(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint, owner: &Owner) {
         let me = self.me;
         let entry = self
@@ -130,13 +130,13 @@ impl Registry {
     }
 }
 
-/// The parts of the registry that change with what readers see. They are borrowed separately from the services, so that
-/// a service is looked up only once.
+/// The parts of the registry that are updated on a visible change. They are borrowed separately from the services, so
+/// that a service is looked up only once.
 pub(in crate::naming) struct Shown<'a> {
     pub(in crate::naming) listed: &'a mut Listed,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
     pub(in crate::naming) clock: &'a mut StampClock,
-    /// `None` if there are no other nodes to tell.
+    /// `None` if there are no peers to notify.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
 
@@ -194,7 +194,7 @@ fn raised(
     service.stamp = if has(Bug::StampsDoNotRise) {
         clock.now(now_ms)
     } else {
-        // Above `at_least` as well: a node that shows this stamp may show another content with it.
+        // The stamp must also exceed `at_least`, because another node may serve different content under that stamp.
         clock.draw(now_ms, service.stamp.max(at_least))
     };
     service.content = service.stamp;

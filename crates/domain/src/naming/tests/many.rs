@@ -1,4 +1,4 @@
-//! Work on many items is done in steps, and memory is released after a burst.
+//! Tests that bulk work is done incrementally and that memory is released after a burst.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Applying several changes of configs together.
+//! Applies several config changes atomically.
 
 use raft::Index;
 
@@ -8,7 +8,7 @@ use crate::state::State;
 use crate::state::outcome::Outcome;
 
 impl State {
-    /// Carries out all steps or none. Nothing is written before each of them is known to be possible.
+    /// Executes all steps or none. Nothing is written until every step has been validated.
     pub(super) fn change_together(
         &mut self,
         pending: &mut Pending,

@@ -1,4 +1,4 @@
-//! Applying the commands of the follower.
+//! Applies the commands of the sync task.
 
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ impl State {
                 }
             }
             Edit::End => {
-                // From level 5 on, the notes outlast the task as the sync base.
+                // Since level 5, the sync records outlive the task and serve as the sync base.
                 let notes = (self.level < LEVEL_5).then_some(rows::NOTES);
                 for table in notes.into_iter().chain([rows::COPIES]) {
                     if pending.naming.any(&self.tables, table, &[])? {

@@ -1,4 +1,4 @@
-//! Applying the commands of distributed locks.
+//! Applies distributed lock commands.
 
 use std::sync::Arc;
 

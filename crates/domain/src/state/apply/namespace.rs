@@ -1,4 +1,4 @@
-//! Applying the commands of namespaces.
+//! Applies namespace commands.
 
 use raft::Index;
 

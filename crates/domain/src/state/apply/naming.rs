@@ -23,8 +23,8 @@ use crate::state::outcome::Outcome;
 use crate::state::rows::naming as rows;
 use crate::state::{OVERRIDE_TEXT_MAX, State};
 
-/// Naming rows that the current range has written, which the tables do not contain yet, or has read, so that each row
-/// is looked up once. `None` for rows that do not exist.
+/// Naming rows that the current range has written but not yet committed, or has read, so that each row is looked up
+/// only once. `None` for rows that do not exist.
 #[derive(Debug, Default)]
 pub(super) struct RowCache(BTreeMap<(Table, Vec<u8>), Option<Bytes>>);
 
@@ -289,8 +289,8 @@ impl State {
                 ..ServiceMetadata::default()
             },
         };
-        // The row of the service carries the index of the newest change to any of its parts. A sweep compares this
-        // index and leaves services alone that have changed.
+        // The service row records the index of the newest change to any part of the service. A sweep compares this
+        // index and skips services that have changed.
         write_service(pending, service.clone(), settings, index)?;
         let key = rows::cluster_key(&service, &cluster);
         pending.write(rows::CLUSTERS, key, Some(rows::cluster(&set)))?;
@@ -306,7 +306,7 @@ impl State {
         Ok(Outcome::NamingDone)
     }
 
-    /// Changes all of the given overrides, or none if one is refused.
+    /// Updates all of the given overrides, or none if one is rejected.
     fn put_overrides(
         &self,
         pending: &mut Pending,
@@ -324,7 +324,8 @@ impl State {
                 continue;
             }
             let mut after = before.patched(patch);
-            // An instance that is put back is as its application registers it, which can then disable it again.
+            // An instance that is brought back online reverts to its registered state, so its application can disable
+            // it again.
             let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
             if self.level >= LEVEL_4 && is_put_back && !may_be_stored_disabled(pending, service, &endpoint)? {
                 after.enabled = None;
@@ -355,7 +356,7 @@ impl State {
                 continue;
             };
             if set.awaits_instances {
-                // The row gets a new index, so a repetition of this command does not remove it.
+                // The row gets a new index, so a retry of this command does not remove it.
                 set.awaits_instances = false;
                 write_service(pending, service, set, index)?;
             } else if !self.has_instances(pending, &service)? {
@@ -496,7 +497,7 @@ fn write_override(
     Ok(())
 }
 
-/// Whether an instance could stay out without an override. The copy of a followed registry takes on what an operator has set.
+/// Whether an instance could stay offline without an override. A copy from a synced registry inherits operator changes.
 fn may_be_stored_disabled(
     pending: &mut Pending,
     service: &ServiceKey,

@@ -1,4 +1,4 @@
-//! Applying proposals, and refusing changes that need one.
+//! Applies proposals, and rejects changes that require one.
 
 use std::collections::BTreeSet;
 
@@ -18,19 +18,19 @@ use crate::state::outcome::Outcome;
 use crate::state::rows::proposal as rows;
 use crate::state::{State, audit};
 
-/// Whether a change may be made without an approved proposal.
+/// Whether a change is allowed without an approved proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Approval {
-    /// No rule asks for one.
+    /// No rule requires approval.
     Needless,
-    /// A rule asks for one, but the author acts in an emergency.
+    /// A rule requires approval, but the author declared an emergency.
     Emergency,
-    /// A rule asks for one.
+    /// A rule requires approval, which is missing.
     Missing,
 }
 
 impl Rules {
-    /// Whether a command would change what a rule protects.
+    /// Whether a command would change an object that a rule protects.
     pub fn cover(&self, command: &Command) -> bool {
         match command {
             Command::ConfigPut(publish) => self.needed(&publish.key) > 0,
@@ -51,7 +51,7 @@ impl Rules {
 }
 
 impl State {
-    /// Whether a command would change what a rule protects. In an emergency it may; the reason then becomes a part of the
+    /// Checks whether a command requires approval. An emergency bypasses the rules, and its reason is recorded in the
     /// history.
     pub(super) fn approval(
         &self,
@@ -66,7 +66,7 @@ impl State {
             return Approval::Missing;
         };
         let is_emergency = match author.standing {
-            // What a followed registry has is copied whatever the rules: its own rules hold there.
+            // Changes synced from a remote registry bypass the rules, because that registry enforces its own.
             Standing::Follower => return Approval::Needless,
             Standing::Program => false,
             Standing::Person => {
@@ -86,7 +86,7 @@ impl State {
         Approval::Emergency
     }
 
-    /// Asks users and permissions, including changes made by this range.
+    /// Queries users and permissions, including changes made by this range.
     fn ask<Answer>(&self, pending: &Pending, question: impl FnOnce(&Directory) -> Answer) -> Answer {
         match &pending.access {
             Some(access) => question(access),
@@ -94,7 +94,7 @@ impl State {
         }
     }
 
-    /// The same for the checks of a proposal.
+    /// Queries users and permissions for the checks of a proposal, including changes made by this range.
     fn ask_people<Answer>(
         &self,
         pending: &Pending,
@@ -167,7 +167,7 @@ impl State {
         Ok(Outcome::ProposalDone(proposal.id))
     }
 
-    /// The version of a config that a change concerns, including changes made by this range.
+    /// Returns the current version of the config that a change targets, including changes made by this range.
     fn live(&self, pending: &Pending, proposed: &Proposed) -> Option<Live> {
         Live::of(&self.current(pending, &proposed.key()), &proposed.gray_name)
     }
@@ -191,7 +191,8 @@ impl State {
         };
         let (due_ms, was_open) = (proposal.due_ms(), proposal.phase == Phase::Open);
         let has_texts = !configs.is_empty();
-        // Later proposals were made from these. New texts need only the permission to read, and must not affect them.
+        // Later proposals are based on these configs. Revising the contents requires only read permission, so it must
+        // not affect them.
         let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
@@ -251,7 +252,8 @@ impl State {
         Ok(())
     }
 
-    /// Stores a proposal. If it has ended, older ones make room for it. Below feature level 4 it loses its texts then.
+    /// Stores a proposal. If it has ended, an older proposal may be evicted to make space, and below feature level 4
+    /// the contents of this proposal are dropped.
     fn keep_proposal(
         &mut self,
         pending: &mut Pending,
@@ -293,9 +295,9 @@ impl State {
         self.write_proposal(pending, &proposal)
     }
 
-    /// Called when a proposal has lost its time. Proposals that change the same configs at a later time are made from its texts
-    /// from now on. So they can be published if it was, and are outdated otherwise. One that was written before it existed
-    /// does not fail with it.
+    /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the same
+    /// configs onto its contents, so they can be published if it was published, and are outdated otherwise. A proposal
+    /// that was written before this one existed does not fail with it.
     fn hand_over(
         &mut self,
         pending: &mut Pending,
@@ -327,7 +329,7 @@ impl State {
         Ok(())
     }
 
-    /// Carries out and ends a proposal, or returns why nothing was changed.
+    /// Publishes and closes a proposal, or returns the reason why nothing was changed.
     fn publish_proposal(
         &mut self,
         pending: &mut Pending,
@@ -392,7 +394,8 @@ impl State {
         self.change_together(pending, &steps, index)
     }
 
-    /// Checks that enough others have approved, who still may, and that whoever has set the time may publish now.
+    /// Checks that the proposal has enough approvals from other users who are still eligible, and that the user who
+    /// scheduled it may still publish.
     fn check_publish(
         &self,
         pending: &Pending,
@@ -403,7 +406,7 @@ impl State {
         let are_rules_changed = |wanted: &ProposedRules| {
             self.rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
         };
-        // A time that was taken back has no schedule.
+        // A proposal whose scheduled time was cancelled has no schedule.
         if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
             return Err(ProposalRefusal::Superseded);
         }
@@ -435,7 +438,7 @@ fn read_proposal(pending: &mut Pending, id: u64) -> Result<Option<Proposal>, App
     Ok(row.map(rows::read_proposal).transpose()?)
 }
 
-/// The reason in the audit row of a new administrator, who could help to relax an approval rule.
+/// The audit reason for creating an administrator, who could help to relax an approval rule.
 pub(super) const NEW_ADMINISTRATOR: &str = "administrator created while approval rules exist";
 
 pub(super) fn creates_administrator(command: &Command) -> bool {
@@ -445,12 +448,13 @@ pub(super) fn creates_administrator(command: &Command) -> bool {
     matches!(&**edit, crate::access::Edit::Bind { role, .. } if &**role == crate::access::ADMINISTRATOR)
 }
 
-/// The reason of a change that nobody has approved.
+/// Returns the reason recorded for an unapproved emergency change.
 pub(super) fn emergency(author: &Author) -> String {
     format!("{}{}", audit::EMERGENCY_MARK, author.emergency)
 }
 
-/// Notes since when an account has its present login: somebody else may use it from then on.
+/// Records the log index at which an account's credentials changed, because a different person may control it from then
+/// on.
 pub(super) fn note_login(pending: &mut Pending, edit: &AccessEdit, index: Index) -> Result<(), ApplyFault> {
     let (user, row) = match edit {
         AccessEdit::SetPassword { user, .. } | AccessEdit::Link { user, .. } => {
@@ -462,7 +466,7 @@ pub(super) fn note_login(pending: &mut Pending, edit: &AccessEdit, index: Index)
     Ok(pending.write(rows::LOGINS, user.as_bytes().to_vec(), row)?)
 }
 
-/// Gives an audit row the names and the reason of a proposal.
+/// Adds the config names and the reason of a proposal to an audit row.
 pub(super) fn name_proposal(
     pending: &mut Pending,
     id: u64,
@@ -479,7 +483,7 @@ pub(super) fn name_proposal(
     Ok(())
 }
 
-/// All changes that concern only the proposal itself.
+/// Applies an edit that affects only the proposal itself.
 fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> Result<(), ProposalRefusal> {
     match edit {
         Edit::Schedule { revision, time, .. } => {
@@ -504,7 +508,7 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
             proposal.check(Some(revision))?;
             proposal.close(who);
         }
-        // It has not ended.
+        // The proposal is still open.
         Edit::DropTexts { .. } => return Err(ProposalRefusal::Superseded),
         // Handled by the caller.
         Edit::Open { .. }
@@ -516,7 +520,7 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
     Ok(())
 }
 
-/// Gives a step the time and the author of its publishing, the reason of the proposal, and who has proposed and approved it.
+/// Annotates a step with the publish time and publisher, and with the reason, proposer and approvers of the proposal.
 fn sign(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     let authorship = step.authorship_mut();
     authorship.now_ms = who.now_ms;

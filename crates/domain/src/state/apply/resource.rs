@@ -1,4 +1,4 @@
-//! Applying changes of prompts and skills.
+//! Applies changes to prompts and skills.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use crate::state::outcome::Outcome;
 use crate::state::rows::resource as rows;
 
 impl State {
-    /// Stores a resource, if nobody has changed it since the proposer read it. The rules for changes are those of the
-    /// proposer; see [`crate::ai::resource`].
+    /// Stores a resource, unless it has changed since the proposer read it. The proposer enforces the rules for
+    /// changes; see [`crate::ai::resource`].
     pub(super) fn put_resource(
         &self,
         pending: &mut Pending,
@@ -36,8 +36,8 @@ impl State {
             revision: index.0,
             ..resource
         });
-        // Contents are not read while applying, and the resource has their MD5s. So they are written past the cache and the
-        // digest, which would read all of them at each start.
+        // Contents are not read during apply, and the resource contains their MD5s. So they bypass the cache and the
+        // digest, which would read all of them on every start.
         if after.is_none() {
             for stored in before.iter().flat_map(|before| &before.versions) {
                 pending
@@ -63,7 +63,7 @@ impl State {
     }
 }
 
-/// A proposed change whose versions have the time at which it is published, and not that of the proposal.
+/// Sets the version timestamps of a proposed change to the publish time instead of the proposal time.
 pub(super) fn dated(pending: &mut Pending, mut put: Put, now_ms: i64) -> Result<Put, ApplyFault> {
     let before = pending.read(rows::RESOURCES, rows::key(&put.key))?;
     let before = before.map(rows::read_resource).transpose()?.unwrap_or_default();

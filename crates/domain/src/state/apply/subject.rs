@@ -1,4 +1,4 @@
-//! Finds what an audit row says of a changed thing, if the state knows it and the command does not.
+//! Looks up audit row details that are in the state but not in the command.
 
 use super::{ApplyFault, Pending};
 use crate::ai::change::VersionChange;
@@ -8,8 +8,8 @@ use crate::state::audit::{Record, limit_name, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
 use crate::state::rows::{follow, naming, resource};
 
-/// What a command changes, if only the state can name it: a webhook or limit that is removed, or the registry that is followed.
-/// Called before the command is carried out, because afterwards a removed thing has no name.
+/// Returns the audit target of a command if only the state can name it: a webhook or limit that is removed, or the
+/// synced registry. Must be called before the command is executed, because a removed object has no name afterwards.
 pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option<String>, ApplyFault> {
     Ok(match command {
         Command::Naming(NamingCommand::SwitchPut { name, value, .. }) if value.is_empty() => {
@@ -31,7 +31,7 @@ pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option
     })
 }
 
-/// Adds what rows say from feature level 4 on. Called before the command is carried out.
+/// Adds the audit details that are recorded since feature level 4. Must be called before the command is executed.
 pub(super) fn add_detail(
     pending: &mut Pending,
     command: &Command,

@@ -1,17 +1,17 @@
-//! Removing old rows of the history and of the audit log.
+//! Removes expired history and audit log rows.
 
 use super::{ApplyFault, Pending, day_of};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
 use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_lone, rows};
 
-/// A key below which the table of history days has no rows. A trim that began at the start of the table would pass the
-/// tombstones of all earlier trims.
+/// A key below which the history days table has no rows. Without it, each trim would scan the tombstones of all earlier
+/// trims.
 #[derive(Debug, Default)]
 pub(in crate::state) struct TrimCursor(Vec<u8>);
 
 impl TrimCursor {
-    /// To be called for each new history row.
+    /// Must be called for each new history row.
     pub(super) fn lower_to(&mut self, day: u64) {
         if day.to_be_bytes().as_slice() < self.0.as_slice() {
             self.0 = day.to_be_bytes().to_vec();
@@ -41,8 +41,8 @@ impl State {
         removed.or_else(|fault| self.end_at_damage(fault))
     }
 
-    /// The only voter ends a trim at a damaged table. It would otherwise fail on this entry at every start. A member of a
-    /// larger cluster must remove the same rows as the others, and can be repaired by them.
+    /// The sole voter stops a trim at a damaged table, because it would otherwise fail on this entry at every start. A
+    /// member of a larger cluster must remove the same rows as its peers, and can be repaired from them.
     fn end_at_damage(&self, fault: ApplyFault) -> Result<Outcome, ApplyFault> {
         if is_lone(self.membership.as_ref())
             && matches!(fault, ApplyFault::Storage(_))
@@ -53,8 +53,8 @@ impl State {
         Err(fault)
     }
 
-    /// Removes history rows of whole days before `before_ms`, oldest day first. The tables must hold everything that
-    /// was applied before.
+    /// Removes the history rows of full days before `before_ms`, oldest day first. The tables must contain all
+    /// previously applied changes.
     fn remove_history(
         &mut self,
         pending: &mut Pending,
@@ -109,7 +109,7 @@ impl State {
         Ok(Outcome::HistoryTrimmed { rows, more })
     }
 
-    /// Removes audit rows, oldest first. The tables must hold everything that was applied before.
+    /// Removes audit rows, oldest first. The tables must contain all previously applied changes.
     fn remove_audit(
         &mut self,
         pending: &mut Pending,
@@ -137,7 +137,7 @@ impl State {
         let row = self
             .tables
             .get(rows::HISTORY, &rows::history_key(key, sequence))?;
-        // A row that an operator has given up counts as the oldest.
+        // A damaged row that an operator has discarded counts as the oldest.
         let position = row.map(rows::read_history_position).transpose()?;
         Ok(position.unwrap_or(RetainedRow { id: 0, day: 0 }))
     }

@@ -10,7 +10,7 @@ use crate::access::{
 };
 use crate::kinds::StoredKind;
 
-/// Returns whether nodes below feature level 3 do not know the change.
+/// Returns whether the change requires feature level 3.
 pub(super) fn is_of_level_3(edit: &Edit) -> bool {
     matches!(
         edit,
@@ -23,7 +23,7 @@ pub(super) fn is_of_level_3(edit: &Edit) -> bool {
     )
 }
 
-/// The kind that an edit takes away from somebody. Locking a user counts as deleting the user.
+/// Returns the kind of object that an edit deletes or revokes. Locking a user counts as deleting the user.
 pub(super) fn taken_away(edit: &Edit) -> Option<StoredKind> {
     match edit {
         Edit::DeleteUser(_)

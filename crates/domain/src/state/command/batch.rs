@@ -1,4 +1,4 @@
-//! Several changes of configs in one command, and their encoding in the log.
+//! Log encoding of config batches: several config changes in one command.
 
 use bytes::Bytes;
 use proto::command as wire;

@@ -1,4 +1,4 @@
-//! Changes that another registry has made to a config, and their encoding in the log.
+//! Log encoding of config history that is imported from another registry.
 
 use proto::command as wire;
 

@@ -1,4 +1,4 @@
-//! Changes of what the follower remembers, and their encoding in the log.
+//! Log encoding of changes to the sync task and its records.
 
 use bytes::Bytes;
 use proto::command as wire;

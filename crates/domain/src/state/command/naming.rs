@@ -13,7 +13,7 @@ use crate::naming::{
 };
 use crate::state::KEY_BYTES_MAX;
 
-/// Names and values, sorted by name, so that equal metadata has equal bytes.
+/// Key-value pairs, sorted by key so that equal metadata encodes to equal bytes.
 type Pairs = BTreeMap<String, String>;
 
 /// A change of services or persistent instances.
@@ -76,8 +76,8 @@ pub enum NamingCommand {
         /// The fields to override.
         patch: OverridePatch,
     },
-    /// Removes settings of services and instances that no longer exist, at most [`NAMING_BATCH_MAX`] of each. Items
-    /// changed by an entry after the given index are kept, as are services with persistent instances.
+    /// Removes the settings of services and instances that no longer exist, at most [`NAMING_BATCH_MAX`] of each. Items
+    /// changed after the given index are kept, as are services with persistent instances.
     Sweep {
         /// Services that have been empty for long enough, with the index of their newest change.
         services: Vec<(ServiceKey, Index)>,
@@ -90,8 +90,8 @@ pub enum NamingCommand {
         name: Box<str>,
         /// Value of the switch, at most [`NAMING_SWITCH_BYTES_MAX`].
         value: Box<str>,
-        /// MD5 that the stored value must have; a missing value counts as empty. With it, an empty `value` removes the row.
-        /// Needs feature level 4.
+        /// The expected MD5 of the stored value; a missing value counts as empty. If set, an empty `value` deletes the
+        /// row. Requires feature level 4.
         expected: Option<Md5>,
     },
 }
@@ -347,7 +347,7 @@ pub(super) fn endpoint_from_wire(endpoint: Option<wire::Endpoint>) -> Result<End
     })
 }
 
-/// Checks that a text can be part of a row's key.
+/// Checks that a string is valid as part of a row key.
 fn storable(text: &str) -> Result<&str, CommandError> {
     let possible = !text.is_empty() && !text.contains('\0') && text.len() <= KEY_BYTES_MAX;
     possible
@@ -359,7 +359,7 @@ fn port_from_wire(port: u32) -> Result<u16, CommandError> {
     u16::try_from(port).map_err(|_cause| CommandError::Malformed("invalid port"))
 }
 
-/// Weights are compared and summed up, which NaN or an infinite weight would make meaningless.
+/// Rejects NaN and infinite weights, because weights are compared and summed.
 fn weight_from_wire(weight: f64) -> Result<f64, CommandError> {
     if weight.is_finite() && weight >= 0.0 {
         Ok(weight)

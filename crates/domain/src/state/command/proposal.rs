@@ -7,19 +7,19 @@ use crate::ai::resource::Put;
 use crate::config::batch::{Step, StepChange};
 use crate::proposal::{Edit, Proposed};
 
-/// A change of a proposal with its texts.
+/// A change to a proposal, with its contents.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProposalEdit {
     /// The change.
     pub edit: Edit,
-    /// The changes of configs that are proposed; empty if they stay.
+    /// The proposed config changes; empty to keep the current ones.
     pub steps: Vec<Step>,
-    /// The change of a prompt or a skill that is proposed instead. Needs feature level 4.
+    /// The proposed change to a prompt or a skill, instead of config changes. Requires feature level 4.
     pub resource: Option<Box<Put>>,
 }
 
 impl From<Edit> for ProposalEdit {
-    /// A change without texts.
+    /// Creates a change without contents.
     fn from(edit: Edit) -> ProposalEdit {
         ProposalEdit {
             edit,
@@ -30,7 +30,7 @@ impl From<Edit> for ProposalEdit {
 }
 
 impl ProposalEdit {
-    /// What its texts change.
+    /// Returns the targets of the proposed changes.
     pub fn proposed(&self) -> Vec<Proposed> {
         match &self.resource {
             Some(put) => vec![Proposed::of_resource(put)],
@@ -57,8 +57,8 @@ impl ProposalEdit {
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
     }
 
-    /// Whether a nearly full disk accepts it: it ends a proposal or takes a time back, or is a step towards a removal. An
-    /// approval does not tell what it is for, and adds only a name.
+    /// Whether the edit is accepted when the disk is nearly full: it closes a proposal, cancels a schedule, or leads to
+    /// a removal. An approval is accepted too, because it does not identify the change and adds only a name.
     pub(super) fn frees_space(&self) -> bool {
         let is_removal = |step: &Step| matches!(step.change, StepChange::Remove(_));
         match &self.edit {
@@ -81,7 +81,7 @@ impl ProposalEdit {
 
 pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
     wire::ProposalEdit {
-        // Cannot fail for texts and numbers.
+        // Cannot fail for strings and numbers.
         edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
         changes: Some(batch::to_wire(&edit.steps)),
         resource: edit.resource.as_deref().map(resource::to_wire),

@@ -44,7 +44,7 @@ pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<Put, Command
     })
 }
 
-/// A text that becomes a part of a row's key.
+/// Validates a string that becomes part of a row key.
 fn name(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(CommandError::Malformed("invalid resource name"));

@@ -288,7 +288,7 @@ fn every_cut_and_every_flipped_bit_is_an_answer_and_no_panic() {
     for (name, command) in all() {
         let bytes = command.encode(operation(), 69_000);
         for end in 0..bytes.len() {
-            // Bytes cut at the end of a field may still decode, but to another command.
+            // Bytes truncated at a field boundary may still decode, but to a different command.
             if let Ok(envelope) = Envelope::decode(&bytes.slice(..end)) {
                 assert_ne!(
                     (envelope.command, envelope.level),
@@ -489,7 +489,7 @@ fn impossible_values_of_naming_are_malformed() {
     }
 }
 
-/// Servers without this kind of rule wrote such commands too, and refused them when they applied them.
+/// Servers that did not support this kind of rule also wrote such commands, and rejected them during apply.
 #[test]
 fn rules_of_nacos_3_2_are_unknown_in_an_old_log() {
     let variant = Variant::Gray {

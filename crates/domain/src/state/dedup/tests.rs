@@ -1,4 +1,4 @@
-//! Sessions and operation ids: which operations are applied, repeated or answered *unknown*.
+//! Tests of sessions and operation IDs: which operations are applied, deduplicated or reported as *unknown*.
 
 use raft::Member;
 

@@ -12,19 +12,19 @@ use crate::state::rows;
 /// Number of rows that are read in one scan.
 const SCAN_ROWS: u64 = 512;
 
-/// The oldest rows from some number on.
+/// A contiguous range of audit rows, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuditRows {
     /// The rows with their numbers, which ascend without gaps.
     pub rows: Vec<(u64, Record)>,
-    /// Number of the oldest row there is.
+    /// Number of the oldest existing row.
     pub oldest: u64,
     /// Number that the next row will get.
     pub next: u64,
 }
 
 impl Reader {
-    /// The oldest audit rows from the number `from` on, at most `rows_max`.
+    /// Returns at most `rows_max` audit rows starting at number `from`, oldest first.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -50,7 +50,7 @@ impl Reader {
         let tables = self.tables()?;
         let head = head(&tables)?;
         let mut end = below.unwrap_or(head.next).min(head.next);
-        // A scan reads each block once, and a lookup for each row would read it many times.
+        // A scan reads each block once, whereas a lookup per row would read it many times.
         while end > head.oldest {
             let start = end.saturating_sub(SCAN_ROWS).max(head.oldest);
             let keys = (rows::audit::key(start), rows::audit::key(end));
@@ -84,7 +84,7 @@ fn head(tables: &TablesView) -> Result<Head, ReadError> {
     Ok(row.map(rows::audit::read_head).transpose()?.unwrap_or_default())
 }
 
-/// A row that an operator has given up is read as one that says so.
+/// Reads an audit row. A damaged row that an operator has discarded is returned as a placeholder.
 fn record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
     let row = tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
     Ok(row

@@ -1,4 +1,4 @@
-//! Reading what the follower remembers.
+//! Reads the sync task and its records.
 
 use super::{ReadError, Reader};
 use crate::follow::{Followed, Note, Report, Task};
@@ -6,7 +6,7 @@ use crate::model::ConfigKey;
 use crate::state::rows::follow as rows;
 
 impl Reader {
-    /// The registry that this cluster follows, and how far it is.
+    /// Returns the sync task and its progress report.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -15,12 +15,12 @@ impl Reader {
         self.whole(row.map(rows::read_task).transpose()?)
     }
 
-    /// The configs with variants.
+    /// Returns the keys of the configs that have gray versions.
     pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
         self.view.load().store.keys_with_grays()
     }
 
-    /// What the follower remembers of one thing.
+    /// Returns the sync record for one key.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -29,10 +29,10 @@ impl Reader {
         self.whole(row.map(rows::read_note).transpose()?)
     }
 
-    /// Calls `found` for everything that the follower remembers.
+    /// Calls `found` for each sync record.
     ///
     /// # Errors
-    /// See [`ReadError`]; `found` may have been called for a part of it.
+    /// See [`ReadError`]; `found` may already have been called for some records.
     pub fn for_each_followed(&self, mut found: impl FnMut(Followed, Note)) -> Result<(), ReadError> {
         for row in self.tables()?.scan(rows::NOTES, &[]) {
             let (key, row) = row?;

@@ -1,4 +1,4 @@
-//! Counting what a namespace has of each kind.
+//! Counts the objects of each kind in a namespace.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use crate::model::NamespaceId;
 use crate::proposal::{Phase, Proposal};
 
 impl Reader {
-    /// How many things of each kind a namespace has, for all kinds that [belong to one](StoredKind::is_in_namespace).
-    /// Proposals count while they are open.
+    /// Returns the number of objects in a namespace for each [namespaced kind](StoredKind::is_in_namespace). Only open
+    /// proposals are counted.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -70,7 +70,7 @@ impl Reader {
         })
     }
 
-    /// Number of rows whose keys begin with these texts, each followed by a zero byte.
+    /// Returns the number of rows whose keys start with these strings, each followed by a zero byte.
     fn count_rows(&self, table: Table, parts: &[&str]) -> Result<usize, ReadError> {
         let prefix = parts.join("\0") + "\0";
         let mut count = 0;

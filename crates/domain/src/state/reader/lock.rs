@@ -7,8 +7,8 @@ use crate::lock::{Lock, LockKey};
 use crate::state::rows::lock as rows;
 
 impl Reader {
-    /// Calls `found` for each lock that is held or waited for, as of one moment, and returns the log index of that
-    /// moment.
+    /// Calls `found` for each lock that is held or waited for, in a consistent view. Returns the log index of that
+    /// view.
     ///
     /// # Errors
     /// See [`ReadError`]; `found` may have been called for some locks before.

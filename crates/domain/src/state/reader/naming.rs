@@ -1,5 +1,5 @@
-//! Reading the replicated part of naming from the tables. The registry of each node has a copy of all this and answers
-//! faster. Callers that are about to change something read it here instead, because the copy may lag behind.
+//! Reads the replicated naming data from the tables. The registry on each node caches this data and is faster, but may
+//! lag behind. So callers that are about to make a change read from the tables instead.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{InstanceOverride, Persistent, Replicated, ServiceMetadata};
 use crate::state::rows::{follow, naming as rows};
 
-/// An override of an instance, with what the leader needs to know to maintain it.
+/// An instance override, with the data that the leader needs to maintain it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overridden {
     /// The service of the instance.
@@ -19,7 +19,7 @@ pub struct Overridden {
     pub endpoint: Endpoint,
     /// Log index of the newest change.
     pub changed: Index,
-    /// Time at which the instance gets traffic again, ms since the epoch.
+    /// Time at which the instance comes back online, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
 }
 
@@ -64,9 +64,9 @@ impl Reader {
         self.whole(row.map(rows::read_instance_override).transpose()?)
     }
 
-    /// Calls `found` for the whole replicated part of naming as of one moment, and returns the log index of that
-    /// moment. To fill a registry from it without gaps: begin to collect change events, apply everything from this
-    /// method, then apply the collected events whose index is higher than the returned one.
+    /// Calls `found` for all replicated naming data in a consistent view, and returns the log index of that view. To
+    /// load a registry without gaps: start buffering change events, apply everything from this method, then apply the
+    /// buffered events with an index above the returned one.
     ///
     /// # Errors
     /// See [`ReadError`]; `found` may have been called for some items before.

@@ -41,7 +41,7 @@ impl Reader {
         self.whole(row.map(rows::read_proposal).transpose()?)
     }
 
-    /// The changes of configs in a proposal; none if it has given up its texts.
+    /// Returns the config changes in a proposal; empty if its contents were dropped.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -50,7 +50,7 @@ impl Reader {
         self.whole(row.map(rows::read_texts).transpose()?.unwrap_or_default())
     }
 
-    /// These users at this time, as the feature level of the cluster checks them.
+    /// Returns a view of the users at `now_ms` for approval checks, according to the feature level of the cluster.
     pub fn people<'a>(&self, directory: &'a Directory, now_ms: i64) -> People<'a> {
         People {
             directory,
@@ -59,7 +59,7 @@ impl Reader {
         }
     }
 
-    /// The proposals that have a time, in the order in which they are published.
+    /// Returns the scheduled proposals in publishing order.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -81,7 +81,7 @@ impl Reader {
     ) -> Result<Vec<ShownProposal>, ReadError> {
         let (rules, directory, timed) = (self.approval_rules(), self.access(), self.timed_proposals()?);
         let show = |proposal: Proposal| -> Result<ShownProposal, ReadError> {
-            // Rules and permissions may have changed since the end.
+            // Rules and permissions may have changed since the proposal ended.
             let (mut approvals, mut is_outdated) = (Approvals::of_ended(&proposal), false);
             if proposal.phase == Phase::Open {
                 approvals = proposal.approvals_at(&rules, self.people(&directory, now_ms));
@@ -103,7 +103,8 @@ impl Reader {
         proposals.into_iter().map(show).collect()
     }
 
-    /// The changes that close proposals which have stayed outdated, and that remove the texts of those which ended long ago.
+    /// Returns the edits that close proposals that have remained outdated, and that drop the contents of proposals that
+    /// ended long ago.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -125,14 +126,14 @@ impl Reader {
         Ok(edits.collect())
     }
 
-    /// The version of a config that a change concerns.
+    /// Returns the current version of the config that a change targets.
     pub fn live(&self, proposed: &Proposed) -> Option<Live> {
         let key = proposed.key();
         let (formal, grays) = (self.get(&key), self.grays(&key));
         Live::of(&Stored { formal, grays }, &proposed.gray_name)
     }
 
-    /// Whether somebody has changed what a change was made from, or will not publish it.
+    /// Whether the base of a change has been modified, or will never be published.
     fn is_outdated(
         &self,
         proposal: &Proposal,
@@ -148,7 +149,7 @@ impl Reader {
         Ok(!one.is_made_from(live.as_ref()) && !self.earlier(proposal, one, timed).any(is_awaited))
     }
 
-    /// The changes at earlier times that a change goes on from, with the numbers of their proposals. The earliest comes first.
+    /// Returns the earlier scheduled changes that a change builds on, with their proposal numbers, earliest first.
     fn earlier<'a>(
         &self,
         proposal: &'a Proposal,
@@ -168,7 +169,7 @@ impl Reader {
         self.whole(row.map(resource::read_resource).transpose()?)
     }
 
-    /// The texts of a proposal in the order of its configs, with those that are published now.
+    /// Returns the contents of a proposal in the order of its configs, together with the currently published contents.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -244,7 +245,7 @@ impl Reader {
         }))
     }
 
-    /// What stands in the way of a proposal, each with the way out.
+    /// Returns warnings about the problems that block a proposal, each with a remedy.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -324,7 +325,7 @@ impl Reader {
         })
     }
 
-    /// Whether so few users could approve an open proposal that it cannot get enough approvals.
+    /// Whether an open proposal has too few eligible approvers to ever be approved.
     fn waits_for_nobody(&self, shown: &ShownProposal, now_ms: i64) -> Result<bool, ReadError> {
         let (proposal, directory) = (&shown.proposal, self.access());
         let (people, mut missing) = (self.people(&directory, now_ms), shown.needed);
@@ -349,7 +350,7 @@ impl Reader {
         self.whole(missing > 0)
     }
 
-    /// Shows which approvals are asked for, and which proposals there are.
+    /// Makes the approval rules and the proposal index visible to readers.
     pub(in crate::state) fn set_guarded(&self, rules: &Rules, proposals: &Ledger) {
         self.ledger.store(Arc::new(proposals.clone()));
         self.rules.store(Arc::new(rules.clone()));
@@ -360,23 +361,23 @@ impl Reader {
         self.ledger.load_full()
     }
 
-    /// When the next proposal is published by itself, ms since 1970; `None`: no time is set.
+    /// Returns the next scheduled publish time, as Unix time in milliseconds; `None` if no proposal is scheduled.
     pub fn next_due_ms(&self) -> Option<i64> {
         self.ledger().timetable().first().map(|(due_ms, _)| *due_ms)
     }
 
-    /// Which configs only change through approved proposals, from memory.
+    /// Returns the approval rules, from memory.
     pub fn approval_rules(&self) -> Arc<Rules> {
         self.rules.load_full()
     }
 
-    /// Whether any rule asks for approvals.
+    /// Whether any approval rule exists.
     pub fn has_approval_rules(&self) -> bool {
         self.rules.load().is_guarding()
     }
 }
 
-/// What a step publishes; `None` for a removal.
+/// Returns the publish in a step; `None` for a removal.
 fn published(step: &Step) -> Option<&Publish> {
     match &step.change {
         StepChange::Publish(publish) => Some(publish),

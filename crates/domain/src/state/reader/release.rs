@@ -1,4 +1,4 @@
-//! What releases ask the state: which changes one has made, and whether one would be refused.
+//! Queries for releases: which changes a release made, and whether a release would be rejected.
 
 use std::ops::ControlFlow;
 
@@ -12,9 +12,9 @@ use crate::state::outcome::Outcome;
 use crate::state::rows;
 
 impl Reader {
-    /// Calls `found` with the history rows of all configs of a namespace, or of all namespaces, also of deleted ones. The
-    /// rows of one config come newest first, and `Break` goes on to the next config. A row that has created a config may
-    /// lack its content.
+    /// Calls `found` with the history rows of all configs, including deleted ones, in one namespace or in all. The rows
+    /// of a config are visited newest first, and `Break` skips to the next config. The row that created a config may be
+    /// missing its content.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -41,7 +41,8 @@ impl Reader {
         self.whole(())
     }
 
-    /// The refusal that a change of configs would get now because of what is stored; `None` if it would be made.
+    /// Returns the outcome with which the current state would reject a config change; `None` if the change would be
+    /// applied.
     pub fn unexpected_by(&self, command: &Command) -> Option<Outcome> {
         let decide = |steps: &[Step]| {
             let stored = |key: &ConfigKey| Stored {

@@ -1,4 +1,4 @@
-//! What the leader needs to know before it has history rows removed. All of it may block for long.
+//! Queries that the leader runs before it proposes a history trim. All of them may block for a long time.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,13 @@ use crate::state::{RetainedRow, rows};
 pub struct OldestHistory {
     /// Number of rows.
     pub rows: u64,
-    /// End of the day of the newest of them, in ms since the epoch.
+    /// End of the day of the newest row, as Unix time in milliseconds.
     pub before_ms: i64,
 }
 
 impl Reader {
-    /// End of the oldest day with history rows, in ms since the epoch; `None` without a history.
+    /// Returns the end of the oldest day with history rows, as Unix time in milliseconds; `None` if there is no
+    /// history.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -30,7 +31,7 @@ impl Reader {
         self.whole(day.map(|(day, _)| day_end_ms(day)))
     }
 
-    /// The row that was written first among those of the first day that has not expired by `before_ms`.
+    /// Returns the earliest written row of the first day that has not expired by `before_ms`.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -58,7 +59,7 @@ impl Reader {
         self.whole(first)
     }
 
-    /// The oldest rows that take `bytes` of the tables together. `None` if the whole history is smaller.
+    /// Returns the oldest rows that together occupy `bytes` in the tables; `None` if the entire history is smaller.
     ///
     /// # Errors
     /// See [`ReadError`].

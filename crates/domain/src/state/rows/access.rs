@@ -21,10 +21,10 @@ pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, SETT
 
 const BEGUN: &str = "begun";
 const SECRET: &str = "secret";
-/// Secrets besides that of the cluster. Feature level 3.
+/// Token signing secrets other than the cluster secret. Since feature level 3.
 const SECRETS: &str = "secrets";
 const LOGINS_REQUIRED: &str = "logins";
-/// Feature level 5.
+/// Key of the access revision. Since feature level 5.
 const REVISION: &str = "revision";
 
 /// Table, key and new value of the row affected by a change; `None` to remove the row.
@@ -196,7 +196,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
     })
 }
 
-/// Names separated by a zero byte, which no name holds.
+/// Joins names with a zero byte, which no name contains.
 fn joined(names: &[&str]) -> Vec<u8> {
     names.join("\0").into_bytes()
 }

@@ -1,4 +1,4 @@
-//! Rows of the audit.
+//! Rows of the audit log.
 
 use std::borrow::Cow;
 
@@ -75,7 +75,7 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
     })
 }
 
-/// A row without the login of a followed registry in its reason.
+/// Strips the credentials of a synced registry from the reason in an audit row.
 pub(in crate::state) fn without_login(stored: Bytes) -> Result<Bytes, RowError> {
     let mut row = wire::AuditRow::decode(stored.clone()).map_err(row_error("audit"))?;
     let Cow::Owned(reason) = reason_without_login(&row.reason) else {

@@ -1,4 +1,4 @@
-//! Rows of the follower.
+//! Rows of the sync task and its records.
 
 use bytes::{BufMut, Bytes};
 use prost::Message;
@@ -13,13 +13,13 @@ use crate::state::command::{memory_from_wire, memory_to_wire, task_from_wire, ta
 
 pub(in crate::state) use crate::kinds::tables::{COPIES, NOTES, TASK};
 
-/// All of them.
+/// All tables of this module.
 pub(in crate::state) const TABLES: [Table; 3] = [TASK, NOTES, COPIES];
 
 const IN_TASK: &str = "synced registry";
 const IN_NOTES: &str = "sync records";
 
-/// First bytes of the keys of notes.
+/// Key prefix bytes of sync records.
 const CONFIG: u8 = b'c';
 const PERSISTENT: u8 = b'p';
 const COPY: u8 = b'm';
@@ -40,7 +40,7 @@ pub(in crate::state) fn read_task(row: Bytes) -> Result<(Task, Report), RowError
     Ok((task, row.report.into()))
 }
 
-/// The row of the task without the password, and without a login in its address.
+/// Strips the password, and any credentials in the address, from the task row.
 pub(in crate::state) fn without_password(row: Bytes) -> Result<Bytes, RowError> {
     let (mut followed, report) = read_task(row)?;
     followed.password = Box::default();
@@ -48,15 +48,15 @@ pub(in crate::state) fn without_password(row: Bytes) -> Result<Bytes, RowError> 
     Ok(task(&followed, &report))
 }
 
-/// The row of the task for a cluster that was restored. The follower rests until an operator starts it: the cluster that
-/// the backup is from may still follow.
+/// Returns the task row for a restored cluster. The sync is paused until an operator resumes it, because the original
+/// cluster may still be syncing.
 pub(in crate::state) fn at_rest(row: &Bytes) -> Bytes {
     match read_task(row.clone()) {
         Ok((mut followed, report)) => {
             followed.phase = Phase::Paused;
             task(&followed, &report)
         }
-        // A backup is read as a whole before it is restored, so this row is known to be readable.
+        // A backup is read completely before it is restored, so this row is known to be valid.
         Err(_) => row.clone(),
     }
 }

@@ -1,4 +1,4 @@
-//! Rows of naming.
+//! Rows of services, clusters, instances, overrides and switches.
 
 use bytes::{BufMut, Bytes};
 use prost::Message;
@@ -16,7 +16,7 @@ use crate::state::command::{
 
 pub(in crate::state) use crate::kinds::tables::{CLUSTERS, INSTANCES, OVERRIDES, SERVICES, SWITCHES};
 
-/// All of them.
+/// All tables of this module.
 pub(in crate::state) const TABLES: [Table; 5] = [SERVICES, CLUSTERS, INSTANCES, OVERRIDES, SWITCHES];
 
 const IN_SERVICES: &str = "naming services";
@@ -145,10 +145,10 @@ pub(in crate::state) fn instance_override(set: &InstanceOverride, changed: Index
     row.encode_to_vec().into()
 }
 
-/// A switch of naming: its name and its value.
+/// The name and value of a naming switch.
 pub(in crate::state) type NamingSwitch = (Box<str>, Box<str>);
 
-/// The value of a switch; its key is its name.
+/// Encodes the value of a switch. The row key is the switch name.
 pub(in crate::state) fn switch(value: &str) -> Bytes {
     let row = wire::NamingSwitchRow {
         value: value.to_owned(),
@@ -162,8 +162,8 @@ pub(in crate::state) fn read_switch(key: &[u8], row: Bytes) -> Result<NamingSwit
     Ok((name.into(), row.value.into()))
 }
 
-/// The row of a webhook for a cluster that was restored. Webhooks rest until an administrator turns them on: the cluster that the backup
-/// is from may still use them.
+/// Returns the row of a webhook for a restored cluster. Webhooks are disabled until an administrator enables them,
+/// because the original cluster may still use them.
 pub(in crate::state) fn at_rest(key: &[u8], row: &Bytes) -> Bytes {
     let stored = read_switch(key, row.clone()).ok();
     let hook = stored.and_then(|(_, value)| serde_json::from_str::<serde_json::Value>(&value).ok());

@@ -13,7 +13,7 @@ use crate::state::command::{batch_from_wire, batch_to_wire, put_from_wire, put_t
 
 pub(in crate::state) use crate::kinds::tables::{LOGINS, PROPOSALS, RULES, TEXTS};
 
-/// All of them.
+/// All tables of this module.
 pub(in crate::state) const TABLES: [Table; 4] = [PROPOSALS, TEXTS, RULES, LOGINS];
 
 const IN_PROPOSALS: &str = "proposals";
@@ -23,7 +23,7 @@ pub(in crate::state) fn key(id: u64) -> Vec<u8> {
 }
 
 pub(in crate::state) fn proposal(proposal: &Proposal) -> Bytes {
-    // Cannot fail for texts and numbers.
+    // Cannot fail for strings and numbers.
     serde_json::to_vec(proposal).unwrap_or_default().into()
 }
 
@@ -43,7 +43,7 @@ pub(in crate::state) fn texts(steps: &[Step], resource: Option<&Put>) -> Bytes {
     row.encode_to_vec().into()
 }
 
-/// The texts of a proposal that changes a prompt or a skill.
+/// Decodes the contents of a proposal that changes a prompt or a skill.
 pub(in crate::state) fn read_resource(row: Bytes) -> Result<Put, RowError> {
     let row = wire::ProposalEdit::decode(row).map_err(row_error(IN_PROPOSALS))?;
     put_from_wire(row.resource.unwrap_or_default()).map_err(row_error(IN_PROPOSALS))
@@ -70,7 +70,7 @@ pub(in crate::state) fn read_index(row: Bytes) -> u64 {
     <[u8; 8]>::try_from(&*row).map_or(u64::MAX, u64::from_be_bytes)
 }
 
-/// The row for a cluster that was restored: nothing is published by itself there.
+/// Returns the row for a restored cluster, in which no proposal is published automatically.
 pub(in crate::state) fn at_rest(row: &Bytes) -> Bytes {
     match read_proposal(row.clone()) {
         Ok(mut stored) if stored.schedule.is_some() => {

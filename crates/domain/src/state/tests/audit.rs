@@ -129,11 +129,11 @@ fn a_changed_instance_tells_what_was_changed() {
         ..OverridePatch::default()
     };
     assert_eq!(target(LEVEL_3, other), " (weight 0.5, metadata)");
-    // Nodes of earlier versions make the same row.
+    // Nodes of earlier versions write the same row.
     assert_eq!(target(ACCESS_LEVEL, enable(false, None)), "");
 }
 
-/// Only the state knows what these commands are about.
+/// Only the state knows the targets of these commands.
 #[test]
 fn rows_name_webhooks_and_the_followed_registry() {
     let (mut node, mut log) = Node::with_session();

@@ -34,7 +34,7 @@ fn the_secret_of_tokens_is_in_backups_from_level_3_on() {
     }
 }
 
-/// Version 0.3 stored the address of a followed registry as it was typed, also in the reasons of changes.
+/// Version 0.3 stored the address of a synced registry verbatim, including in change reasons.
 #[test]
 fn a_stored_login_is_neither_read_nor_given_to_others() {
     const URL: &str = "http://ann:in-the-url@main:8848";

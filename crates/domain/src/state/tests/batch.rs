@@ -9,7 +9,7 @@ use crate::config::{Expectation, GrayError, Publish, Removal, Variant};
 use crate::model::{ConfigKey, Md5};
 use crate::state::{BATCH_STEPS_MAX, Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
 
-/// A node whose cluster has reached the level of batches.
+/// Returns a node at the feature level that supports batches.
 fn node() -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
     let raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
@@ -67,7 +67,7 @@ fn all_changes_of_a_batch_are_made_by_one_entry() {
     assert_eq!(told, expected);
     let contents = ["a", "b", "c"].map(|data_id| content_of(&node, &key(data_id)));
     assert_eq!(contents, [Some("more".into()), None, Some("three".into())]);
-    // Each change has a history row and a row in the audit, and ids differ.
+    // Each change has a history row and an audit row, and the IDs differ.
     let rows = ["a", "b", "c"].map(|data_id| {
         node.reader()
             .history(&key(data_id), page(1, 9))
@@ -168,10 +168,10 @@ fn a_batch_needs_its_feature_level_and_has_a_limit() {
     );
 }
 
-/// Contents by data id and variant.
+/// Contents by Data ID and gray version.
 type Model = BTreeMap<(ConfigKey, String), String>;
 
-/// Carries out a batch on plain texts. `None` if it must be refused.
+/// Applies a batch to the model. Returns `None` if the batch must be rejected.
 fn carried_out(model: &Model, steps: &[Step]) -> Option<Model> {
     let mut model = model.clone();
     for step in steps {
@@ -225,8 +225,8 @@ fn random_step(random: &mut Random) -> Step {
     Step::publish(publish, expected)
 }
 
-/// Random batches, in which configs also occur several times, do what their changes would do one after the other, or
-/// nothing. However the log is cut, the tables are the same.
+/// A random batch, which may contain a config several times, either has the same effect as its steps in sequence or has
+/// no effect. The tables are the same regardless of how the log is split.
 #[test]
 fn random_batches_are_carried_out_whole_or_not_at_all() {
     for seed in 0..6 {

@@ -1,10 +1,10 @@
-//! A damaged block among the heads of the histories.
+//! Tests with a corrupted block in the history heads table.
 
 use std::fs;
 
 use super::*;
 
-/// The heads of so many configs fill several blocks.
+/// Enough configs for their heads to fill several blocks.
 const CONFIGS: usize = 2_000;
 
 const DAY_MS: i64 = 86_400_000;
@@ -42,7 +42,7 @@ fn sample(voters: &[u64]) -> (Node, Log) {
     (node, log)
 }
 
-/// Flips a bit in the middle of the heads. Some of their keys are stored whole, and begin with the table's number.
+/// Flips a bit in the middle of the heads. Some of their keys are stored in full and start with the table ID.
 fn damage_heads(node: &Node) {
     let any = key("x");
     let start = [

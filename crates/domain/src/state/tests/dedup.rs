@@ -1,4 +1,4 @@
-//! Operation ids, tested through the log, the tables and restarts.
+//! Tests of operation IDs across the log, the tables and restarts.
 
 use raft::EntryKind;
 
@@ -40,7 +40,7 @@ fn a_repeated_operation_is_answered_and_not_applied_again() {
         first
     );
     assert_eq!(content(&node), b"two");
-    // The same holds after a restart.
+    // The same applies after a restart.
     let mut node = node.restart(&log);
     assert_eq!(
         apply(&mut node, as_operation(&mut log, 1, 1, 2, put("d", "one", 1))),
@@ -146,7 +146,7 @@ fn below_the_watermark_nothing_is_applied_and_the_answer_is_unknown() {
     };
     let entry = log.command_as(put("d", "two", 2), operation, 9);
     apply_quietly(&mut node, entry);
-    // Counter 5 was never seen, but the proposer's watermark says that it was answered.
+    // Counter 5 was never seen, but according to the proposer's watermark it has completed.
     for counter in [2, 5, 8] {
         assert_eq!(
             apply(

@@ -62,8 +62,8 @@ fn however_the_log_is_cut_tables_and_outcomes_are_the_same() {
     }
 }
 
-/// The history heads in memory equal those in the tables after any sequence of changes, and no name without a history
-/// is given one.
+/// The history heads in memory equal those in the tables after any sequence of changes, and a key without a history
+/// never gets a head.
 #[test]
 fn heads_in_memory_are_those_of_the_tables() {
     let mut orphans_seen = 0;

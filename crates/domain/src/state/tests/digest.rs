@@ -20,7 +20,7 @@ fn from_scratch(node: &Node) -> Digest {
     loaded.digest
 }
 
-/// The rows included in the digest, without the fields that it leaves out.
+/// Returns the rows included in the digest, without the excluded fields.
 fn counted(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
     let uncounted = [
         rows::SESSIONS,
@@ -140,7 +140,7 @@ fn a_snapshot_carries_it() {
 }
 
 /// Nodes of different versions compare digests with the same `DEFINITION`. If this test fails because the hashed fields
-/// or the hash have changed, raise `DEFINITION` and write the new number here.
+/// or the hash function changed, increment `DEFINITION` and update the expected value.
 #[test]
 fn this_definition_gives_this_number() {
     let (mut node, mut log) = Node::founder();

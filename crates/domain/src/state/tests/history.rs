@@ -112,7 +112,7 @@ fn the_row_of_an_insert_holds_no_content_and_shows_it() {
     let inserted = "inserted ".repeat(100);
     let insert_shows = |node: &Node, content: &str| {
         let rows = history(node);
-        // The oldest row. The row for the creation of the variant is newer.
+        // The oldest row. The row for the creation of the gray version is newer.
         let (operation, shown, _) = rows.last().expect("a row");
         assert_eq!((*operation, shown.as_str()), (Operation::Insert, content));
     };
@@ -196,7 +196,7 @@ fn rows_go_by_age_in_days_and_in_bounded_steps() {
             other => panic!("{other:?}"),
         }
     }
-    // Days 0 to 2 of both configs. The cutoff lies within day 3, whose rows are kept.
+    // Days 0 to 2 of both configs. The cutoff is within day 3, whose rows are kept.
     assert_eq!(trimmed, 6);
     assert_eq!(contents(&node), ["4", "3", "2"]);
     assert!(
@@ -264,7 +264,7 @@ fn a_new_config_brings_its_history_from_another_registry() {
     };
     let import = |content: &str, now_ms| {
         Command::ConfigPut(Box::new(Publish {
-            // A change between the two is missing there.
+            // The source registry is missing a change between these two.
             earlier: vec![
                 earlier(Operation::Insert, "one", 5, "ann"),
                 earlier(Operation::Update, "two", 6, "bob"),
@@ -299,7 +299,7 @@ fn a_new_config_brings_its_history_from_another_registry() {
         (oldest[0].at_ms, &*oldest[0].user, &*oldest[0].ip),
         (5, "ann", "10.0.0.7")
     );
-    // They are as old as the import, and not as the changes.
+    // The age of the rows counts from the import, not from the original changes.
     let _trimmed = trim(&mut node, &mut log, 40 * DAY_MS, 100);
     assert_eq!(found(&node).len(), 4);
     let _trimmed = trim(&mut node, &mut log, 41 * DAY_MS, 100);

@@ -1,4 +1,4 @@
-//! What the state does by the list of kinds: documents with a condition, rows of the audit log, the full disk.
+//! Tests of behavior driven by the catalog of kinds: conditional document writes, audit rows, and a full disk.
 
 use super::run;
 use super::support::{Log, Node, put};

@@ -8,7 +8,7 @@ use crate::config::{GrayRule, Publish, RULE_VERSION, RuleKind, Variant};
 use crate::lock::{self, Asker, Kind};
 use crate::state::{Author, Command};
 
-/// The next entry. Most commands have an author, as all have that a client of a server of level 2 sends.
+/// Generates the next entry. Most commands have an author, as all client commands do on a level 2 server.
 pub(super) fn entry(random: &mut Random, log: &mut Log, other: Command) -> Entry {
     let command = match random.below(10) {
         0..=3 => Command::Access(Box::new(access(random))),
@@ -134,9 +134,9 @@ fn lock(random: &mut Random, index: u64) -> lock::Edit {
     }
 }
 
-/// A variant with attributes that its row has since level 3 only.
+/// Generates a gray version with attributes that are stored only since level 3.
 fn variant_by_label(random: &mut Random) -> Publish {
-    // Servers of level 2 pass on the last kind as one that they do not know, and refuse it when they apply it.
+    // Level 2 servers propose the last kind as an unknown one, and reject it during apply.
     let kinds = [
         RuleKind::Label,
         RuleKind::Label,

@@ -16,7 +16,7 @@ use crate::state::{Author, Command, NamingCommand, ProposalEdit, Standing};
 const USERS: [&str; 3] = ["ann", "bob", "eve"];
 const TEXTS: [&str; 3] = ["one", "two", "three"];
 
-/// A time at which no proposal is due while a server applies the log: the year 2096.
+/// A time in the year 2096, so that no proposal becomes due while a server applies the log.
 const LATER_MS: i64 = 4_000_000_000_000;
 
 /// The next entry. It refers to the proposals and resources of `node`, so that most commands succeed.
@@ -51,7 +51,7 @@ pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
     log.entry(EntryKind::Command, payload)
 }
 
-/// Users who may approve, and their accounts of the company.
+/// Generates an edit of the approvers and their external accounts.
 fn access(random: &mut Random) -> access::Edit {
     let user = random.word(&USERS).into();
     match random.below(8) {

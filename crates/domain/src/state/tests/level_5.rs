@@ -1,4 +1,4 @@
-//! Feature level 5: commands carry the revision of the access data, and retention follows the order of writing.
+//! Feature level 5: commands carry the access revision, and retention follows the write order.
 
 use raft::EntryKind;
 
@@ -32,7 +32,7 @@ fn checked_put(log: &mut Log, revision: u64) -> raft::Entry {
 fn a_command_with_an_outdated_access_revision_changes_nothing() {
     let (mut node, mut log) = at_level(LEVEL_5);
     let before = node.reader().access_revision();
-    // In one batch, so that the change of the users is not yet visible to readers.
+    // Use one batch, so that the user change is not yet visible to readers.
     let entries = [log.command(create_user("ann")), checked_put(&mut log, before)];
     let done = node.state_mut().apply(&entries).expect("applies");
     assert_eq!(done.applied[1].outcome, Outcome::AccessOutdated);

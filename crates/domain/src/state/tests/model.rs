@@ -39,13 +39,13 @@ struct Row {
     user: String,
 }
 
-/// Key of the config and name of the variant (empty for the formal version).
+/// The config key and the gray version name (empty for the stable version).
 type Name = (ConfigKey, String);
 
 #[derive(Default)]
 struct Model {
     stored: BTreeMap<Name, Stored>,
-    /// Each row with the day by which it is trimmed.
+    /// Each row with the day that determines when it is trimmed.
     history: BTreeMap<ConfigKey, Vec<(Row, i64)>>,
     namespaces: Vec<(NamespaceId, String)>,
 }

@@ -1,4 +1,4 @@
-//! Naming in the state: a comparison with a naive model under random commands, and tests of single promises.
+//! Tests of replicated naming data: random commands checked against a naive model, and individual guarantees.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ fn some_patch(random: &mut Random) -> OverridePatch {
     }
 }
 
-/// Gives some overrides a time at which they end. Feature level 2 is needed for it.
+/// Adds an expiry time to some overrides. Requires feature level 2.
 fn timed(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
         patch.until_ms = random.once_in(3).then(|| random.below(9) as i64);
@@ -91,7 +91,7 @@ fn timed(mut command: Command, random: &mut Random) -> Command {
     command
 }
 
-/// Draws a command that uses few names, so that commands affect each other. `index` is the approximate end of the log.
+/// Generates a command from a small set of names, so that commands interact. `index` is the approximate end of the log.
 pub(super) fn command(random: &mut Random, index: Index) -> Command {
     let seen = |random: &mut Random| Index(index.0.saturating_sub(random.below(30)));
     match random.below(15) {
@@ -302,7 +302,7 @@ impl Model {
         Outcome::NamingDone
     }
 
-    /// In the order in which the state reports them.
+    /// Returns the rows in the order in which the state reports them.
     fn rows(&self) -> Vec<Replicated> {
         let mut rows = Vec::new();
         for (service, (set, _)) in &self.services {
@@ -406,7 +406,7 @@ fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
         }
         node = node.restart(&log);
         assert_eq!(rows(&node), model.rows(), "seed {seed} after a restart");
-        // A registry filled from an earlier state takes over the current one.
+        // A registry loaded from an earlier state catches up with the current one.
         let mut older = registry();
         let (mut other, mut other_log) = Node::with_session();
         workload::run(&mut other, &mut other_log, seed, 100);

@@ -1,4 +1,4 @@
-//! Proposals, and the rules that ask for them.
+//! Tests of proposals and approval rules.
 
 use raft::EntryKind;
 
@@ -112,7 +112,7 @@ pub(super) fn text(node: &Node) -> String {
     String::from_utf8(entry.content.to_vec()).expect("a text")
 }
 
-/// Every command that changes what clients read of `a`, or the rule itself.
+/// Returns every command that changes what clients read from `a`, or changes the rule itself.
 fn ways(node: &Node) -> Vec<(&'static str, Command)> {
     let gray = |variant| Publish {
         variant,
@@ -324,7 +324,7 @@ fn only_who_may_write_approves_and_nobody_with_a_new_account() {
         edit(one, two, &person("bob"), approve(), vec![]),
         Outcome::ProposalRefused(ProposalRefusal::NoRight)
     );
-    // Ann has an account of the company, too. It becomes the login of somebody who could approve.
+    // Ann also has an external account. It gets linked to a user who could approve.
     let link = AccessEdit::Link {
         user: "cat".into(),
         account: Account {
@@ -450,7 +450,7 @@ fn a_rule_is_lowered_by_an_approved_proposal() {
     assert!(!one.reader().has_approval_rules());
 }
 
-/// What pages show of a proposal: how many must approve, and how many have.
+/// Returns the approval counts that the console shows for a proposal: required and received.
 pub(super) fn approvals_of(node: &Node, id: u64) -> (u32, u32) {
     let reader = node.reader();
     let proposal = reader.proposal(id).expect("reads").expect("a proposal");
@@ -469,7 +469,7 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
         is_due: false,
         only_removes: false,
     };
-    // Whoever only adds to the rules needs no approval.
+    // A change that only adds rules needs no approval.
     let open = Edit::Open {
         subject: None,
         reason: "more".to_owned(),

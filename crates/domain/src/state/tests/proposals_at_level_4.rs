@@ -1,4 +1,4 @@
-//! What holds for proposals from feature level 4 on, and what must stay as it is below it.
+//! Tests of proposal behavior since feature level 4, and of behavior that must not change below it.
 
 use bytes::Bytes;
 
@@ -51,7 +51,7 @@ impl Cluster {
         });
     }
 
-    /// A change of `a` from its first text, approved by bob.
+    /// Proposes a change to the initial content of `a`, approved by bob.
     fn approved(&mut self, author: &str, publish: Publish, at_ms: Option<i64>) -> u64 {
         let step = Step::publish(publish, Expected::Content(Md5::of(b"one")));
         let outcome = edit(&mut self.0, &mut self.1, &person(author), open(at_ms), vec![step]);
@@ -123,7 +123,7 @@ fn a_new_account_inherits_nothing_of_a_deleted_one() {
         cluster.make_again("ann");
         cluster.make_again("bob");
         assert_eq!(approvals_of(&cluster.0, id), counts);
-        // The same holds for this proposal once the level is raised.
+        // The same applies to this proposal once the level is raised.
         let _raised = run(
             &mut cluster.0,
             &mut cluster.1,

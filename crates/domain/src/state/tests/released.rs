@@ -1,8 +1,9 @@
-//! This version must make the same rows from a log as the released version did. A node that applies an old entry
-//! differently would silently have other data than the other nodes.
+//! Replaying a log must produce the same rows as in the released version. A node that applied an old entry differently
+//! would silently diverge from the other nodes.
 //!
-//! Folders of the releases lie in `tests/fixtures/released`, one of each with every kind of command.
-//! `tests/fixtures/released/compare OLD_BINARY` has that binary apply a log that is made anew, and compares.
+//! Data directories of the releases are in `tests/fixtures/released`; for each release, one contains every kind of
+//! command. `tests/fixtures/released/compare OLD_BINARY` has that binary apply a newly generated log and compares the
+//! results.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{BufRead as _, BufReader};
@@ -45,7 +46,7 @@ fn a_released_log_gives_the_tables_that_the_release_has_stored() {
         let mut tar = Process::new("tar");
         let unpacked = tar.arg("-xzf").arg(&archive).current_dir(folders.path()).status();
         assert!(unpacked.expect("tar runs").success());
-        // One folder was written by requests over HTTP. The other one contains every kind of command.
+        // One data directory was written through HTTP requests. The other contains every kind of command.
         let by_requests = applied_again(&folders.path().join("one/db1"));
         assert!(by_requests.kinds >= 5, "{archive:?}: {by_requests:?}");
         let all = applied_again(&folders.path().join("commands"));
@@ -85,7 +86,7 @@ fn a_released_binary_makes_the_same_tables_of_a_new_log() {
     assert!(applied > last, "only {applied} of {last} entries were applied");
 }
 
-/// What a log has contained.
+/// Summary of a replayed log.
 #[derive(Debug)]
 struct Replayed {
     /// Number of kinds of commands.
@@ -96,7 +97,7 @@ struct Replayed {
     level: u32,
 }
 
-/// Applies the log of a folder from its first entry and compares every row with the stored ones.
+/// Replays the log of a data directory from its first entry and compares every row with the stored one.
 fn applied_again(folder: &Path) -> Replayed {
     let opened = open(folder);
     let applied = opened.tables.applied().id.index;
@@ -143,8 +144,8 @@ fn kinds(entries: &[Entry]) -> usize {
         .len()
 }
 
-/// A log after the founding entry: random commands over few names, and those at the limits. It begins at feature level 1,
-/// at which later commands are refused.
+/// Generates the log after the bootstrap entry: random commands over a few names, and commands at the limits. It starts
+/// at feature level 1, where commands of later levels are rejected.
 fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
     const COMMANDS: usize = 3_000;
     const RAISED_AT: usize = 100;
@@ -193,7 +194,7 @@ fn apply(node: &mut Node, entry: Entry) -> Outcome {
     done.applied[0].outcome
 }
 
-/// Log message of a node that has applied its whole log.
+/// The message that a node logs once it has applied its entire log.
 const READY: &str = "caught up with the leader";
 
 /// A server of the released version on free local ports.
@@ -235,7 +236,7 @@ impl Released {
 
 impl Drop for Released {
     fn drop(&mut self) {
-        // The process has already ended, unless a check failed before.
+        // The process has already exited, unless an earlier check failed.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

@@ -1,4 +1,4 @@
-//! A node's state on a real folder, and a log to feed it with.
+//! Test fixtures: a node's state in a real data directory, and a log to apply to it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::config::{Authorship, Publish};
 use crate::model::{ConfigKey, NamespaceId, OperationId};
 use crate::state::{COMMAND_LEVEL, Command, ENVELOPE_VERSION, Outcome, Reader, State};
 
-/// Members with these ids; the incarnation of each is ten times its id.
+/// Returns a membership with these IDs. The incarnation of each member is ten times its ID.
 pub(super) fn members(ids: &[u64]) -> Configuration {
     let member = |id: &u64| {
         let address = format!("127.0.0.1:{id}");
@@ -73,7 +73,7 @@ pub(super) fn put_without_md5() -> wire::envelope::Command {
     })
 }
 
-/// The session of this start of a node.
+/// Returns the session for this boot of a node.
 pub(super) fn session(node: u64, boot: u64) -> OperationId {
     OperationId {
         node: NodeId(node),
@@ -83,7 +83,7 @@ pub(super) fn session(node: u64, boot: u64) -> OperationId {
     }
 }
 
-/// A log that grows, and the session that proposes into it.
+/// An append-only test log, and the session that proposes to it.
 pub(super) struct Log {
     pub(super) entries: Vec<Entry>,
     pub(super) session: OperationId,
@@ -133,7 +133,7 @@ impl Log {
         self.entry(EntryKind::Command, command.encode(operation, low_watermark))
     }
 
-    /// An envelope as no proposer of this version makes it: a put, then changed.
+    /// Appends an envelope that no proposer of this version would create: a put, modified by `change`.
     pub(super) fn raw(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
         self.session.counter += 1;
         let bytes = put("raw", "raw", 1).encode(self.session, self.low_watermark);
@@ -146,7 +146,7 @@ impl Log {
         self.entry(EntryKind::Command, payload.freeze())
     }
 
-    /// The newest command once more, as a retry would bring it.
+    /// Appends the last command again, as a retry would.
     pub(super) fn repeat_last_command(&mut self) -> Entry {
         let newest = self
             .entries
@@ -158,7 +158,7 @@ impl Log {
     }
 }
 
-/// A folder, the state on it, and how far its log is written.
+/// A test node: its data directory, its state, and the position up to which its log is written.
 pub(super) struct Node {
     open: Option<Open>,
     written: LogBase,
@@ -174,7 +174,7 @@ struct Open {
 }
 
 impl Node {
-    /// A founder that has applied its founding entry.
+    /// Returns a bootstrapped node that has applied its bootstrap entry.
     pub(super) fn founder() -> (Node, Log) {
         let dir = TempDir::new().expect("a folder");
         form(dir.path(), 1, Some(&members(&[1])));
@@ -192,7 +192,7 @@ impl Node {
         (node, Log::new(founding))
     }
 
-    /// A founder with the session of node 1 opened.
+    /// Returns a bootstrapped node with the session of node 1 open.
     pub(super) fn with_session() -> (Node, Log) {
         let (mut node, mut log) = Node::founder();
         let entry = log.command(Command::OpenSession);
@@ -201,7 +201,7 @@ impl Node {
         (node, log)
     }
 
-    /// Makes the folder of a founder, with a log that is committed and not applied yet.
+    /// Creates the data directory of a bootstrapped node, with a log that is committed but not yet applied.
     pub(super) fn write_founder(dir: &Path, behind_founding: &[Entry]) {
         form(dir, 1, Some(&members(&[1])));
         let unused = Arc::new(TempDir::new().expect("a folder"));
@@ -220,7 +220,7 @@ impl Node {
         node.open.take().expect("open").writer.close();
     }
 
-    /// A node with an empty log, as one that joins.
+    /// Returns a joining node, which has an empty log.
     pub(super) fn joining(id: u64) -> Node {
         let dir = TempDir::new().expect("a folder");
         form(dir.path(), id, None);
@@ -230,7 +230,7 @@ impl Node {
 
     fn start(opened: Opened, dir: Arc<TempDir>) -> Node {
         let (completed, completions) = mpsc::channel();
-        // The receiver is gone only when the test is over.
+        // The receiver is dropped only when the test ends.
         let writer = opened
             .writer
             .start(move |completion| drop(completed.send(completion)))
@@ -284,7 +284,7 @@ impl Node {
         &self.open().snapshots
     }
 
-    /// Every row of every table, as a snapshot would carry them.
+    /// Returns every row of every table, as a snapshot would contain them.
     pub(super) fn rows(&self) -> BTreeMap<(u8, Bytes), Bytes> {
         let tables = self.state().tables();
         let rows =
@@ -293,9 +293,9 @@ impl Node {
             .collect()
     }
 
-    /// Writes the log up to the applied point, as the log writer has before anything is applied; then
-    /// closes everything and opens it again: as planned, with everything stored, or (where the applied
-    /// index is odd) as after a crash, which takes rows that the log brings back.
+    /// Restarts the node. First writes the log up to the applied point, as the log writer does before any apply. The
+    /// shutdown is clean, with all rows stored, unless the applied index is odd: then it simulates a crash, and the
+    /// lost rows are recovered from the log.
     pub(super) fn restart(mut self, log: &Log) -> Node {
         let applied = self.state().applied().id.index;
         if applied.0.is_multiple_of(2) {
@@ -332,7 +332,7 @@ impl Node {
         node
     }
 
-    /// Takes a snapshot in piece by piece and starts the log after it.
+    /// Receives a snapshot in chunks and starts the log after it.
     pub(super) fn receive(&mut self, from: &Snapshots, meta: &SnapshotMeta) {
         const PIECE: usize = 10_000;
         let mut offset = 0;
@@ -398,7 +398,7 @@ pub(super) fn open(dir: &Path) -> Opened {
     open_again(dir)
 }
 
-/// Plenty of room, whatever the machine's disk says.
+/// Reopens the directory and reports plenty of free space, regardless of the actual disk.
 fn open_again(dir: &Path) -> Opened {
     let volume = Volume {
         free_bytes: 1 << 40,
@@ -414,7 +414,7 @@ fn open_again(dir: &Path) -> Opened {
         .unwrap_or_else(|error| panic!("does not open: {error}"))
 }
 
-/// splitmix64: a seed means the same for ever.
+/// A splitmix64 generator, so that a seed always produces the same sequence.
 pub(super) struct Random(pub(super) u64);
 
 impl Random {
@@ -426,17 +426,17 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Below `end`.
+    /// Returns a random number below `end`.
     pub(super) fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
-    /// True once in `n` times.
+    /// Returns true with a probability of 1 in `n`.
     pub(super) fn once_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    /// One of these words.
+    /// Returns a random word from the list.
     pub(super) fn word(&mut self, from: &[&'static str]) -> &'static str {
         from[self.below(from.len() as u64) as usize]
     }

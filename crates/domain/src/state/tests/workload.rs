@@ -1,4 +1,4 @@
-//! Random commands, from a seed.
+//! Seeded generator of random commands.
 
 use raft::{Entry, EntryKind};
 
@@ -11,7 +11,7 @@ use crate::state::Command;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Draws commands that use few names and contents, so that commands affect each other.
+/// Generates commands from a small set of names and contents, so that commands interact.
 pub(super) struct Workload {
     pub(super) random: Random,
     /// Advances by up to half a day per command, and sometimes goes back.
@@ -82,7 +82,7 @@ impl Workload {
         }
     }
 
-    /// The next command. `ids` are existing configs that it may remove by id.
+    /// Generates the next command. `ids` are existing configs that it may remove by ID.
     pub(super) fn command(&mut self, ids: &[(ConfigKey, ConfigId)]) -> Command {
         match self.random.below(20) {
             0..=11 => Command::ConfigPut(Box::new(self.publish())),
@@ -178,14 +178,14 @@ impl Workload {
     }
 }
 
-/// Newest boot and counter by node id.
+/// The newest boot number and counter by node ID.
 #[derive(Default)]
 pub(super) struct Sessions {
     boots: [u64; 4],
     counters: [u64; 4],
 }
 
-/// A log of this length made from a seed, not counting the founding entry.
+/// Generates `count` log entries from a seed, excluding the bootstrap entry.
 pub(super) fn entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
     let mut workload = Workload::new(seed);
     let mut sessions = Sessions::default();

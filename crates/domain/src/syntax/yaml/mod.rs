@@ -1,10 +1,10 @@
 //! YAML, as SnakeYAML 2 reads it, which Spring uses. Tabs between tokens are allowed too, as in libyaml and Go's yaml.v3.
 //!
-//! Parsers that follow YAML 1.2 refuse some texts that applications have read for years, such as a `]` at the beginning of a
-//! line, and read others that break applications. So this one has the grammar of YAML 1.1 in the form that PyYAML has given
-//! it and SnakeYAML and libyaml share: [`scanner`] finds tokens, [`parser`] checks their order. Values are never built.
+//! YAML 1.2 parsers reject some input that applications have read for years, such as a `]` at the start of a line, and
+//! accept other input that breaks applications. So this checker uses the YAML 1.1 grammar of PyYAML, which SnakeYAML
+//! and libyaml share: [`scanner`] produces tokens, [`parser`] checks their order. Values are never built.
 //!
-//! Both work without recursion, and the time for a text grows with its length only.
+//! Both work without recursion, and in time linear in the input length.
 
 mod parser;
 mod scanner;
@@ -14,9 +14,9 @@ use super::Fault;
 /// Position of a character.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Place {
-    /// From 0.
+    /// Zero-based line.
     line: usize,
-    /// From 0.
+    /// Zero-based column.
     column: usize,
 }
 

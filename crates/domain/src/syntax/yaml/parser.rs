@@ -1,4 +1,4 @@
-//! Checks the order of the tokens of a YAML text, its anchors, and that no key occurs twice in a mapping.
+//! Checks the token order of a YAML document, its anchors, and that mapping keys are unique.
 
 use std::collections::HashSet;
 
@@ -6,12 +6,12 @@ use super::Place;
 use super::scanner::{Scanner, Span, Style, Token};
 use crate::syntax::Fault;
 
-/// Deepest nesting. SnakeYAML refuses more than 50 levels.
+/// Maximum nesting depth. SnakeYAML rejects more than 50 levels.
 const DEPTH_MAX: usize = 1_000;
 
 type Result<T> = std::result::Result<T, Fault>;
 
-/// What is expected next. Those to return to are on a stack.
+/// Parser state: the construct expected next. The states to return to are on a stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// A document that may begin without `---`.
@@ -20,33 +20,33 @@ enum State {
     DocumentContent,
     DocumentEnd,
     BlockEntry,
-    /// An entry of a list that is not indented more than its key.
+    /// An entry of a sequence that is not indented more than its key.
     IndentlessEntry,
     BlockKey,
     BlockValue,
-    /// An entry of a list in brackets. True for the first one, before which no comma stands.
+    /// An entry of a flow sequence. True for the first entry, which has no preceding comma.
     FlowEntry(bool),
-    /// A pair in a list in brackets: `[a: b]`.
+    /// A pair in a flow sequence: `[a: b]`.
     PairKey,
     PairValue,
     FlowKey(bool),
     FlowValue,
 }
 
-/// Where a value may stand, which decides how it can be written.
+/// The context of a value, which determines its allowed syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Position {
     Block,
-    /// Where a list need not be indented: keys and values of mappings.
+    /// A key or value of a mapping, where a sequence need not be indented.
     InMapping,
     Flow,
 }
 
-/// A key as it is compared with others. Two that are equal here are equal for applications.
+/// A key in the form used for duplicate detection. Keys that are equal in this form are equal for applications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum MappingKey<'a> {
     Text(&'a [char]),
-    /// A number, a truth value, a time or null.
+    /// A number, a boolean, a timestamp or null.
     Other(&'a [char]),
     /// Escapes are compared as they are written.
     Escaped(Style, &'a [char]),
@@ -68,7 +68,7 @@ struct Parser<'a> {
     merging: usize,
     /// Anchors of the document so far.
     anchors: HashSet<&'a [char]>,
-    /// Handles of tags that directives declare.
+    /// Tag handles declared by directives.
     handles: HashSet<&'a [char]>,
 }
 
@@ -237,7 +237,7 @@ impl<'a> Parser<'a> {
                     _ => self.node(Position::InMapping, false),
                 }
             }
-            // SnakeYAML takes a text without a `:` before it as the value.
+            // SnakeYAML treats a scalar without a preceding `:` as the value.
             Token::Scalar(..) => self.node(Position::InMapping, false),
             _ => Ok(()),
         }
@@ -256,7 +256,7 @@ impl<'a> Parser<'a> {
         self.node(Position::Flow, false)
     }
 
-    /// Takes a comma, unless this is the first entry. False at the end of the brackets, which is taken as well.
+    /// Consumes a comma, unless this is the first entry. Returns false at the closing bracket, which is also consumed.
     fn flow_goes_on(&mut self, end: Token, is_first: bool) -> Result<bool> {
         let (mut next, place) = self.scanner.peek()?;
         if next != end && !is_first {
@@ -322,7 +322,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A value with its anchor and tag. Of a list or a mapping only the beginning is taken.
+    /// Parses a node with its anchor and tag. For a sequence or mapping, only the start is consumed.
     fn node(&mut self, position: Position, is_key: bool) -> Result<()> {
         if let (Token::Alias(name), place) = self.scanner.peek()? {
             self.scanner.take()?;
@@ -364,7 +364,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// Takes an anchor and a tag, in any order. Returns whether there is any, and whether there is a tag.
+    /// Consumes an anchor and a tag, in any order. Returns whether there was either, and whether there was a tag.
     fn properties(&mut self) -> Result<(bool, bool)> {
         let (mut has_anchor, mut has_tag) = (false, false);
         loop {
@@ -386,7 +386,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Remembers a key of the innermost mapping.
+    /// Records a key of the innermost mapping.
     fn note_key(&mut self, style: Style, span: Span, place: Place) -> Result<()> {
         let text = self.scanner.text(span);
         let is_merged = self.merging > 0;
@@ -425,7 +425,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Whether a text without quotation marks may stand for something else than itself. `1` and `"1"` are different keys.
+/// Whether a plain scalar may resolve to a type other than string. `1` and `"1"` are different keys.
 fn may_be_no_text(text: &[char]) -> bool {
     const WORDS: [&str; 7] = ["yes", "no", "true", "false", "on", "off", "null"];
     let is = |word: &&str| {

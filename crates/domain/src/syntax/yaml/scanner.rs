@@ -1,21 +1,22 @@
-//! Splits a YAML text into tokens.
+//! Splits YAML input into tokens.
 //!
-//! A mapping key is only recognized by the `:` behind it. So the scanner remembers where a key may have begun, and puts the
-//! token [`Token::Key`] there when the `:` comes. Such a simple key has at most 1,024 characters, all on one line.
+//! A mapping key is only recognized by the `:` that follows it. So the scanner records where a key may have started,
+//! and inserts the token [`Token::Key`] there when it reaches the `:`. Such a simple key has at most 1,024 characters,
+//! all on one line.
 
 use std::collections::VecDeque;
 
 use super::Place;
 use crate::syntax::Fault;
 
-/// Longest simple key, in characters.
+/// Maximum length of a simple key, in characters.
 const SIMPLE_KEY_MAX: usize = 1_024;
-/// Stands for the end of the text, which contains no such character.
+/// Sentinel for the end of input, which never contains this character.
 const END: char = '\0';
 
 type Result<T> = std::result::Result<T, Fault>;
 
-/// Characters from `begin` to before `end`.
+/// The character range `begin..end`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) begin: usize,
@@ -26,10 +27,10 @@ pub(super) struct Span {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Style {
     Plain,
-    /// In quotes; the span is what stands between them.
+    /// Single-quoted; the span excludes the quotes.
     Single,
     Double,
-    /// A block scalar, or one over several lines.
+    /// A block scalar, or a multi-line scalar.
     Long,
 }
 
@@ -57,13 +58,13 @@ pub(super) enum Token {
     Value,
     Alias(Span),
     Anchor(Span),
-    /// With its handle; empty for a whole tag.
+    /// A tag with its handle; the handle is empty for a verbatim tag.
     Tag(Span),
     Scalar(Style, Span),
 }
 
 impl Token {
-    /// The name in messages.
+    /// The name used in error messages.
     pub(super) fn name(self) -> &'static str {
         match self {
             Token::Version(_) | Token::TagHandle(_) | Token::Directive => "a directive",
@@ -89,13 +90,13 @@ impl Token {
     }
 }
 
-/// Where a simple key may have begun.
+/// The possible start of a simple key.
 #[derive(Clone, Copy, Debug)]
 struct SimpleKey {
     flow_level: usize,
-    /// Number of the token with which it begins.
+    /// Index of the key's first token.
     token: usize,
-    /// Whether the line makes no sense without a `:`.
+    /// Whether the line is invalid without a `:`.
     is_required: bool,
     at: usize,
     place: Place,
@@ -105,19 +106,19 @@ pub(super) struct Scanner<'a> {
     chars: &'a [char],
     at: usize,
     place: Place,
-    /// Tokens that are not taken yet.
+    /// Tokens that have not been consumed yet.
     tokens: VecDeque<(Token, Place)>,
     taken: usize,
     is_done: bool,
     /// Number of open brackets.
     flow_level: usize,
-    /// Column of the present block; -1 outside of any.
+    /// Column of the current block; -1 outside of any block.
     indent: isize,
-    /// Columns of the blocks around it.
+    /// Columns of the enclosing blocks.
     indents: Vec<isize>,
     /// Whether a simple key may begin here.
     allows_key: bool,
-    /// At most one for each flow level, the outermost first.
+    /// Possible simple keys: at most one per flow level, outermost first.
     keys: VecDeque<SimpleKey>,
 }
 
@@ -189,7 +190,8 @@ impl<'a> Scanner<'a> {
         self.chars.get(span.begin..span.end).unwrap_or_default()
     }
 
-    /// The next token with its place. After the last one, it is the end of the text again and again.
+    /// Returns the next token and its position without consuming it. At the end of input, keeps returning the end
+    /// token.
     pub(super) fn peek(&mut self) -> Result<(Token, Place)> {
         while self.needs_more()? {
             self.fetch()?;
@@ -197,7 +199,7 @@ impl<'a> Scanner<'a> {
         Ok(*self.tokens.front().unwrap_or(&(Token::StreamEnd, self.place)))
     }
 
-    /// Takes the next token.
+    /// Consumes the next token.
     pub(super) fn take(&mut self) -> Result<(Token, Place)> {
         let next = self.peek()?;
         if self.tokens.pop_front().is_some() {
@@ -206,7 +208,7 @@ impl<'a> Scanner<'a> {
         Ok(next)
     }
 
-    /// The next token is only certain when no simple key can begin with it any more.
+    /// Whether more input must be scanned: the next token is only final once it cannot start a simple key.
     fn needs_more(&mut self) -> Result<bool> {
         if self.is_done {
             return Ok(false);
@@ -272,7 +274,7 @@ impl<'a> Scanner<'a> {
         (!is_blank(found) && !is_indicator) || (!is_blank(next) && may_begin)
     }
 
-    /// Skips blanks, comments and ends of lines.
+    /// Skips blanks, comments and line breaks.
     fn skip_to_token(&mut self) {
         loop {
             // A tab may separate tokens, but not indent a block.
@@ -290,8 +292,8 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Keys that are too long by now, or whose line has ended, are none. They come in the order of their beginnings, so the
-    /// first that is still possible ends the search.
+    /// Discards possible keys that have become too long or whose line has ended. They are ordered by start position, so
+    /// the search stops at the first one that is still possible.
     fn drop_stale_keys(&mut self) -> Result<()> {
         while let Some(key) = self.keys.front() {
             if key.place.line == self.place.line && self.at - key.at <= SIMPLE_KEY_MAX {
@@ -326,7 +328,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Forgets the possible key of this flow level.
+    /// Discards the possible key of this flow level.
     fn drop_key(&mut self) -> Result<()> {
         match self.take_key() {
             Some(key) => Scanner::check_not_required(key),
@@ -347,7 +349,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Begins a block at this column, unless the present one has it.
+    /// Starts a block at this column, unless the current block is already there.
     fn wind(&mut self, column: isize) -> bool {
         let is_deeper = self.indent < column;
         if is_deeper {
@@ -458,7 +460,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
+    /// Scans a directive: `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
     fn directive(&mut self) -> Result<()> {
         self.unwind(-1);
         self.drop_key()?;
@@ -509,7 +511,7 @@ impl<'a> Scanner<'a> {
         Ok(Token::TagHandle(handle))
     }
 
-    /// Blanks and a comment may follow on the line, nothing else.
+    /// Checks that only blanks and a comment follow on the line.
     fn rest_of_line(&mut self) -> Result<()> {
         self.skip_while(is_white);
         if self.char(0) == '#' {
@@ -599,7 +601,7 @@ impl<'a> Scanner<'a> {
             return Err(self.fault("expected a tag name"));
         }
         let mut escapes = self.text(uri).split(|found| *found == '%').skip(1);
-        // A sign may stand for the first digit.
+        // A sign is accepted in place of the first digit.
         let is_escape = |text: &[char]| match text {
             [first, second, ..] => {
                 (first.is_ascii_hexdigit() || matches!(first, '+' | '-')) && second.is_ascii_hexdigit()
@@ -612,7 +614,7 @@ impl<'a> Scanner<'a> {
         Err(self.fault("a `%` must be followed by two hexadecimal digits"))
     }
 
-    /// A text after `|` or `>`, as long as its lines are indented.
+    /// Scans a block scalar: the indented lines after `|` or `>`.
     fn block_scalar(&mut self) -> Result<()> {
         self.allows_key = true;
         self.drop_key()?;
@@ -636,7 +638,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// `+` or `-`, and the indentation as a digit, in any order.
+    /// Scans the chomping indicator (`+` or `-`) and the indentation digit, in any order.
     fn block_indicators(&mut self) -> Result<Option<usize>> {
         let mut given = None;
         let mut has_sign = false;
@@ -654,7 +656,7 @@ impl<'a> Scanner<'a> {
         Ok(given)
     }
 
-    /// The largest indentation of the empty lines before the text and its first line.
+    /// The maximum indentation of the leading empty lines and the first content line.
     fn block_indentation(&mut self) -> usize {
         let mut most = 0;
         loop {
@@ -742,7 +744,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// A text without quotation marks, which may go on in the next lines.
+    /// Scans a plain (unquoted) scalar, which may continue on the following lines.
     fn plain(&mut self) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
@@ -785,7 +787,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Skips the blanks within a plain text. False if it cannot go on behind them.
+    /// Skips the blanks within a plain scalar. Returns false if the scalar cannot continue after them.
     fn plain_blanks(&mut self) -> bool {
         let blanks = self.skip_while(is_white);
         if !self.line_break() {
@@ -793,7 +795,7 @@ impl<'a> Scanner<'a> {
         }
         self.allows_key = true;
         loop {
-            // Three dashes end a plain text whatever follows them.
+            // Three dashes end a plain scalar, regardless of what follows.
             if self.chars.get(self.at..self.at + 3) == Some(&['-'; 3]) && self.place.column == 0
                 || self.is_document_mark()
             {
@@ -816,7 +818,7 @@ impl<'a> Scanner<'a> {
         self.place.column == 0 && is_mark && is_blank(self.char(3))
     }
 
-    /// The character so far ahead.
+    /// The character `ahead` positions after the current one.
     fn char(&self, ahead: usize) -> char {
         self.chars.get(self.at + ahead).copied().unwrap_or(END)
     }
@@ -836,7 +838,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Skips the end of a line, if it is here.
+    /// Skips a line break, if there is one at the current position.
     fn line_break(&mut self) -> bool {
         let found = self.char(0);
         if !is_break(found) {

@@ -1,4 +1,4 @@
-//! Encoding of calls and answers: round trips, malformed bytes, and calls of newer versions.
+//! Encoding of calls and responses: round trips, malformed bytes, and calls from newer versions.
 
 use raft::{Incarnation, Space};
 use rand::rngs::StdRng;

@@ -91,7 +91,7 @@ fn a_proof_handed_back_to_its_maker_is_worth_nothing() {
     );
 }
 
-/// The address was reused, the folder was restored elsewhere, or the node has lost its data.
+/// The address was reused, the data directory was restored elsewhere, or the node has lost its data.
 #[test]
 fn whoever_is_not_the_one_meant_is_refused_with_its_reason() {
     let incarnation = |of: u64| Some(Incarnation(of));

@@ -37,7 +37,7 @@ async fn dial_again_and_again(hub: &Hub, peer: &Peer, kind: LinkKind) {
             Ok(dialled) => carry(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
         }
         // A link that ended sooner than this counts as a failure. Otherwise a peer that accepts and closes links, for
-        // example because it does not know this member yet, would be called in a tight loop.
+        // example because it does not know this member yet, would be dialled in a tight loop.
         failures = if clock::now() < started + DIAL_WITHIN {
             failures + 1
         } else {
@@ -92,7 +92,7 @@ async fn carry(hub: &Hub, peer: NodeId, kind: LinkKind, epoch: u64, dialled: Dia
     hub.note(&link, &end);
 }
 
-/// On a link with records, the answer to a ping may wait behind a full window of data.
+/// On a Distro link, the ping response may be queued behind a full window of data.
 fn ping_within(kind: LinkKind) -> Duration {
     match kind {
         LinkKind::Distro => DISTRO_PING_WITHIN,

@@ -9,10 +9,10 @@ use tokio::sync::Notify;
 use super::super::limits::LINK_FRAME_BYTES_MAX;
 use super::FrameRefused;
 
-/// Memory counted for each frame besides its bytes: the length field and the queue entry.
+/// Memory overhead counted for each frame: the length field and the queue entry.
 const FRAME_WEIGHT_BYTES: usize = 40;
 
-/// Frames in sending order, limited by their total size. A single task takes them.
+/// Frames in sending order, limited by their total size. The queue has a single consumer.
 #[derive(Debug)]
 pub(super) struct FrameQueue {
     bytes_max: usize,
@@ -23,7 +23,7 @@ pub(super) struct FrameQueue {
 #[derive(Debug, Default)]
 struct Waiting {
     frames: VecDeque<Bytes>,
-    /// Size of `frames`, and of frames taken but not yet handed to the connection.
+    /// Size of `frames`, plus frames that were dequeued but not yet written to the connection.
     bytes: usize,
     closed: bool,
 }
@@ -50,7 +50,7 @@ impl FrameQueue {
         Ok(())
     }
 
-    /// Completes when a frame is waiting.
+    /// Completes when the queue is not empty.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -61,7 +61,7 @@ impl FrameQueue {
         }
     }
 
-    /// Takes frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
+    /// Dequeues frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
     /// limit until [`FrameQueue::gave`] is called.
     pub(super) fn take(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
         let mut waiting = self.lock();
@@ -77,7 +77,7 @@ impl FrameQueue {
         taken
     }
 
-    /// The frames taken were handed to the connection.
+    /// Releases the capacity of dequeued frames after they were written to the connection.
     pub(super) fn gave(&self, taken: usize) {
         let mut waiting = self.lock();
         waiting.bytes = waiting.bytes.saturating_sub(taken);
@@ -87,7 +87,7 @@ impl FrameQueue {
         self.lock().bytes
     }
 
-    /// Drops all waiting frames and accepts no more.
+    /// Drops all queued frames and rejects new ones.
     pub(super) fn close(&self) {
         let dropped = {
             let mut waiting = self.lock();

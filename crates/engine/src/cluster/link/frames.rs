@@ -12,7 +12,7 @@ pub(super) const LENGTH_BYTES: usize = 4;
 #[error("the frame exceeds 64 MiB")]
 pub(super) struct TooLong;
 
-/// The beginning of an incomplete frame.
+/// Frame decoder that buffers an incomplete frame between chunks.
 #[derive(Debug, Default)]
 pub(super) struct Frames {
     /// Received part of the frame, including its length field. The buffer grows with the received bytes, not with the
@@ -21,10 +21,10 @@ pub(super) struct Frames {
 }
 
 impl Frames {
-    /// Removes the next frame from `chunk`; `None` when the chunk is used up.
+    /// Removes the next frame from `chunk`; `None` when the chunk is exhausted.
     ///
-    /// A frame that lies within one chunk is not copied and keeps the memory of the whole chunk alive. Copy parts that
-    /// are kept for long.
+    /// A frame that is contained in one chunk is not copied, and keeps the memory of the entire chunk alive. Copy any
+    /// part that is retained for a long time.
     pub(super) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, TooLong> {
         if self.partial.is_empty()
             && let Some(length) = chunk.first_chunk::<LENGTH_BYTES>()

@@ -25,7 +25,7 @@ use super::{Link, LinkId, LinkKind, LinkService, Malformed};
 use crate::clock;
 use crate::shutdown::Shutdown;
 
-/// Smaller frames are copied into a common buffer, so that many of them are sent at once.
+/// Frames below this size are copied into a shared buffer, so that they are sent in batches.
 const COPIED_BYTES: usize = 16 << 10;
 
 /// The links of a node. Clones share them.
@@ -37,8 +37,7 @@ pub(in crate::cluster) struct Hub {
     pub(super) transport: Transport,
     service: Arc<dyn LinkService>,
     pub(super) shutdown: Shutdown,
-    /// Links for which the service was notified of the beginning but not of the end: at most one for each peer and
-    /// kind.
+    /// Links that were reported to the service as opened but not yet as closed: at most one per peer and kind.
     open: Mutex<BTreeMap<(LinkKind, NodeId), Link>>,
     /// Number of resets of each kind.
     epochs: [AtomicU64; 2],
@@ -54,11 +53,11 @@ pub struct LinkCounts {
     pub opened: AtomicU64,
     /// Frames passed to the service.
     pub received: AtomicU64,
-    /// Bytes of these frames.
+    /// Total size of the received frames, in bytes.
     pub received_bytes: AtomicU64,
-    /// Frames handed to connections.
+    /// Frames written to connections.
     pub sent: AtomicU64,
-    /// Bytes of these frames.
+    /// Total size of the sent frames, in bytes.
     pub sent_bytes: AtomicU64,
     /// Links ended because of malformed frames.
     pub malformed: AtomicU64,
@@ -67,14 +66,14 @@ pub struct LinkCounts {
     pub late: AtomicU64,
 }
 
-/// A link, for metrics and the console.
+/// State of a link, for metrics and the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkView {
-    /// What it carries.
+    /// The kind of frames that the link carries.
     pub kind: LinkKind,
-    /// Who is at the other end.
+    /// The node at the other end.
     pub peer: NodeId,
-    /// Which one it is.
+    /// The ID of the link.
     pub id: LinkId,
     /// See [`Link::waiting_bytes`].
     pub waiting_bytes: usize,
@@ -83,7 +82,7 @@ pub struct LinkView {
 /// Reason why a link ended.
 #[derive(Debug)]
 pub(super) enum End {
-    /// It was closed, replaced by a newer link, or reset before it was established.
+    /// The link was closed, replaced by a newer link, or reset before it was established.
     Closed,
     /// This process had been suspended for too long.
     Late,
@@ -100,9 +99,9 @@ impl fmt::Debug for Links {
 }
 
 impl Links {
-    /// Maintains links to all members known to `transport`, following its changes. This node connects to members with a
-    /// higher id. Members with a lower id connect to this node ([`super::super::Door::with_links`]). All links end with
-    /// `shutdown`.
+    /// Maintains links to all members known to `transport`, and tracks membership changes. This node connects to
+    /// members with a higher ID. Members with a lower ID connect to this node ([`super::super::Door::with_links`]). All
+    /// links are closed on `shutdown`.
     pub fn new(transport: &Transport, service: Arc<dyn LinkService>, shutdown: Shutdown) -> Links {
         let hub = Arc::new(Hub {
             transport: transport.clone(),
@@ -118,20 +117,19 @@ impl Links {
         Links(hub)
     }
 
-    /// Ends all links of a kind at once. Frames that were read or wait in a buffer are neither passed on nor sent,
-    /// except one that is being passed on at this moment. New links are opened at once.
+    /// Closes all links of a kind immediately. Frames that were already read or buffered are neither delivered nor
+    /// sent, except one whose delivery is in progress. New links are opened immediately.
     ///
-    /// A caller that notices that its process was suspended must call this *before* [`LinkService::is_late`] returns
-    /// false again. Then no outdated frame is acted on, because a reader first checks `is_late` and then whether its
-    /// link was closed:
+    /// A caller that detects that its process was suspended must call this *before* [`LinkService::is_late`] returns
+    /// false again. No stale frame is then processed, because a reader first checks `is_late` and then whether its link
+    /// was closed:
     ///
-    /// - If `is_late` is false because the owner has noticed the suspension, the reset came before, and the link is
-    ///   closed.
-    /// - If `is_late` is false because there was no suspension yet, the frame did not wait.
+    /// - If `is_late` is false because the owner has detected the suspension, the reset has already happened, and the
+    ///   link is closed.
+    /// - If `is_late` is false because there was no suspension yet, the frame is not stale.
     ///
-    /// A link that is just being established could hold frames that were sent during the suspension. It remembers the
-    /// number of resets from before its peer could send anything. If the number has changed, the link is not
-    /// established.
+    /// A link that is still being established could contain frames that were sent during the suspension. It records the
+    /// reset count from before its peer could send anything. If the count has changed, the link is not established.
     pub fn reset(&self, kind: LinkKind) {
         self.0.epoch_of(kind).fetch_add(1, Ordering::SeqCst);
         let open = self.0.open();
@@ -141,7 +139,7 @@ impl Links {
         }
     }
 
-    /// What happened on links.
+    /// Link counters since the start of the process.
     pub fn counts(&self) -> &LinkCounts {
         &self.0.counts
     }
@@ -159,7 +157,7 @@ impl Links {
             .collect()
     }
 
-    /// Handles the request of a member to open a link.
+    /// Handles a member's request to open a link.
     pub(in crate::cluster) async fn accept(
         self,
         from: Arc<PeerIdentity>,
@@ -167,7 +165,7 @@ impl Links {
         (request, mut respond): Exchange,
     ) {
         let hub = &*self.0;
-        // Both are read before the answer, because the caller sends nothing before it.
+        // Both are read before responding, because the caller sends nothing until it has the response.
         let epoch = hub.epoch(kind);
         let Some(peer) = hub.caller(&from) else {
             return turn_away(respond);
@@ -182,7 +180,7 @@ impl Links {
             biased;
             end = hub.talk(&link, &mut body, &mut stream) => end,
             () = peer.left() => End::Closed,
-            // The peer did not answer pings, or it has a new address.
+            // The peer did not respond to pings, or it has a new address.
             _ = renewal.changed() => End::Closed,
             () = hub.shutdown.begun() => End::Closed,
         };
@@ -213,8 +211,8 @@ impl From<StreamError> for End {
 }
 
 impl Hub {
-    /// Called when the members of the transport have changed. Starts the links to new members with a higher id. The
-    /// tasks of members that left end by themselves.
+    /// Called when the transport's members have changed. Starts links to new members with a higher ID. The tasks for
+    /// members that left exit on their own.
     pub(in crate::cluster) fn follow<'a>(self: &Arc<Hub>, members: impl Iterator<Item = &'a Arc<Peer>>) {
         let own = self.transport.own_id();
         for peer in members.filter(|peer| own < peer.id()) {
@@ -281,7 +279,7 @@ impl Hub {
         }
         self.counts.opened.fetch_add(1, Ordering::Relaxed);
         debug!(?link, "established peer link");
-        // Created before the service is notified of the beginning, so that it is always notified of the end.
+        // Created before `opened` is called, so that `closed` is always called too.
         let stands = Stands {
             hub: self,
             link: link.clone(),
@@ -290,8 +288,8 @@ impl Hub {
         Some(stands)
     }
 
-    /// Registers the link. `None`: it may not be established. `Some(Some(_))`: the older link that must end first.
-    /// `Some(None)`: it is registered.
+    /// Registers the link. Returns `None` if it must not be established, `Some(Some(_))` with an older link that must
+    /// end first, or `Some(None)` if it was registered.
     #[expect(clippy::option_option, reason = "one caller, next to it")]
     fn take_place(&self, link: &Link) -> Option<Option<Link>> {
         let place = (link.kind(), link.peer());
@@ -329,7 +327,7 @@ impl Hub {
                     Err(error) => return End::Malformed(error.to_string()),
                 }
             }
-            // Yields now and then, since a peer that sends without pause must not keep this link from writing.
+            // Yield periodically, so that a peer that sends continuously cannot starve this link's writer.
             tokio::task::coop::consume_budget().await;
         }
     }
@@ -362,8 +360,8 @@ impl Hub {
         let mut out = BytesMut::with_capacity(COPIED_BYTES);
         loop {
             queue.filled().await;
-            // Frames stay in the queue until the stream has room: the queue enforces the limit, and they can still be
-            // dropped there.
+            // Frames stay in the queue until the stream has capacity: the queue enforces the limit, and queued frames
+            // can still be dropped.
             if let Err(error) = capacity(stream, CHUNK_BYTES).await {
                 return error.into();
             }
@@ -410,8 +408,8 @@ impl Hub {
     }
 }
 
-/// An established link that the service knows of. The service is notified of the end when this is dropped, however the
-/// task ends.
+/// Guard for an established link. Dropping it notifies the service that the link has closed, regardless of how the task
+/// ends.
 struct Stands<'a> {
     hub: &'a Hub,
     link: Link,
@@ -428,7 +426,7 @@ impl Drop for Stands<'_> {
     }
 }
 
-/// Writes frames to the stream: small ones together, large ones without copying.
+/// Writes frames to the stream: small ones in batches, large ones without copying.
 async fn send_frames(
     stream: &mut SendStream<Bytes>,
     frames: &mut Vec<Bytes>,

@@ -18,7 +18,7 @@ use crate::cluster::handshake::{Caller, Frame};
 use crate::cluster::stream::next_frame;
 use crate::cluster::*;
 
-/// To a caller without the token, the answers for peer paths look the same as for unknown paths.
+/// For a caller without the token, responses on peer paths are indistinguishable from those on unknown paths.
 #[tokio::test]
 async fn a_stranger_cannot_tell_peer_paths_from_unknown_ones() {
     let node = Node::start(1);
@@ -112,7 +112,7 @@ async fn bytes_that_are_no_http2_are_hung_up_on() {
     assert_eq!(second.receive(first.id, 1).await.len(), 1);
 }
 
-/// After malformed data, the stream ends, the messages before are processed, and other streams continue.
+/// Malformed data closes the stream. Earlier messages are processed, and other streams continue.
 #[tokio::test]
 async fn a_malformed_stream_ends_and_nothing_else_does() {
     let (first, second) = pair().await;
@@ -206,7 +206,7 @@ async fn a_joiner_or_operator_has_no_raft_stream() {
     }
 }
 
-/// HTTP/2 rapid reset: ten thousand requests, each cancelled at once.
+/// HTTP/2 rapid reset: ten thousand requests, each cancelled immediately.
 #[tokio::test]
 async fn ten_thousand_resets_hurt_nobody_else() {
     let (first, second) = pair().await;

@@ -23,7 +23,7 @@ async fn every_pair_of_members_has_one_link_of_each_kind() {
     nodes
         .iter()
         .for_each(|linked| linked.set_members(&membership(&members)));
-    // Nothing is sent before all links stand: waiting for a link discards frames.
+    // Send nothing until all links are established: waiting for a link discards frames.
     let mut links = Vec::new();
     for linked in &nodes {
         for _ in 0..4 {
@@ -211,7 +211,7 @@ async fn links_are_not_taken_from_others() {
     assert!(node.links().views().is_empty());
 }
 
-/// Frames that were read or wait in a buffer when a link is reset are not passed on; the next link works.
+/// Frames that were already read or buffered when a link is reset are not delivered; the next link works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_reset_hands_on_nothing_that_waited() {
     let mut pair = linked_pair().await;
@@ -245,7 +245,7 @@ async fn a_reset_hands_on_nothing_that_waited() {
     }
 }
 
-/// A node that was suspended acts on no frame received meanwhile, whether or not it has reset its links.
+/// A node that was suspended processes no frame received in the meantime, whether or not it has reset its links.
 #[tokio::test]
 async fn a_late_node_hands_on_nothing() {
     let mut pair = linked_pair().await;
@@ -267,7 +267,7 @@ async fn a_late_node_hands_on_nothing() {
         }
         pair.is_new(Forward).await;
     }
-    // It does not send frames either that were waiting in its queue.
+    // The node does not send its queued frames either.
     pair.first.notes.late.store(true, Ordering::SeqCst);
     pair.here[&Forward].send("too late".into()).unwrap();
     pair.second.closed_without_frames(&pair.there[&Forward]).await;
@@ -312,8 +312,8 @@ async fn a_link_from_before_a_reset_does_not_stand() {
     }
 }
 
-/// When a connection breaks or gets no more answers, both sides notice the end, and new links are made once the network
-/// works again.
+/// When a connection is cut or becomes unresponsive, both sides detect it, and new links are established once the
+/// network recovers.
 #[tokio::test]
 async fn cut_and_silent_ways_are_noticed_by_both_sides() {
     let ways = [Way::new().await, Way::new().await];
@@ -366,7 +366,7 @@ async fn links_follow_the_membership_and_where_members_are() {
     let here = first.opened(Distro, moved.node.id).await;
     here.send("there you are".into()).unwrap();
     assert_eq!(moved.frames(&there, 1).await, ["there you are"]);
-    // Nobody connects to a member that has left the cluster.
+    // No node connects to a member that has left the cluster.
     first.set_members(&membership(&[first_member]));
     first.closed(&here).await;
     moved.closed(&there).await;

@@ -1,4 +1,4 @@
-//! Which messages arrive, in which order, and what is reported about lost ones.
+//! Message delivery, ordering, and loss reporting.
 
 use std::sync::{Arc, Condvar, Mutex};
 
@@ -81,7 +81,7 @@ async fn many_forwarded_proposals_travel_as_several_messages() {
     assert!(received == proposals);
 }
 
-/// The lane for snapshots connects on demand. After a failed attempt, the next message must make it try again.
+/// The snapshot lane connects on demand. After a failed attempt, the next message must trigger a retry.
 #[tokio::test]
 async fn a_snapshot_reaches_a_member_that_was_away() {
     let first = Node::start(1);
@@ -112,7 +112,7 @@ async fn a_snapshot_reaches_a_member_that_was_away() {
         .set_members(&membership(&[first.member(), second.member()]));
     let resend = async {
         loop {
-            // Lost messages are sent again, as the core does.
+            // Resend lost messages, as the core does.
             first.transport.send(second.id, first.message(chunk(1)));
             first
                 .wait_for("a loss", |event| {
@@ -127,7 +127,7 @@ async fn a_snapshot_reaches_a_member_that_was_away() {
     }
 }
 
-/// A receiver that accepts no snapshot pieces delays neither heartbeats nor appends.
+/// A receiver that accepts no snapshot chunks delays neither heartbeats nor appends.
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn a_stuck_snapshot_does_not_hold_up_heartbeats() {
     let open = Arc::new((Mutex::new(false), Condvar::new()));
@@ -166,7 +166,7 @@ async fn a_stuck_snapshot_does_not_hold_up_heartbeats() {
 #[tokio::test]
 async fn a_full_queue_drops_and_says_so() {
     let first = Node::start(1);
-    // Accepts connections but never answers.
+    // Accepts connections but never responds.
     let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = mute.local_addr().unwrap().to_string();
     let silent = Member {
@@ -235,7 +235,7 @@ async fn a_member_that_moves_is_followed_by_name_and_port() {
     assert_eq!(moved.receive(first.id, 1).await, [first.heartbeat(1)]);
 }
 
-/// A new member gets messages from a leader that is not in the membership it knows, and must answer them.
+/// A new member gets messages from a leader that is not in the membership it knows, and must respond to them.
 #[tokio::test]
 async fn a_caller_outside_the_known_membership_is_answered() {
     let (leader, learner) = (Node::start(1), Node::start(2));

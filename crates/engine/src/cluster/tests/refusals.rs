@@ -1,4 +1,4 @@
-//! Which callers are refused, and the reasons given to each side.
+//! Which callers are rejected, and the reasons reported to each side.
 
 use super::support::*;
 use crate::cluster::*;
@@ -54,7 +54,8 @@ async fn without_a_token_the_door_serves_this_machine_only() {
         assert_eq!(refused(&error), Some(&Refused::LoopbackOnly));
         assert!(error.to_string().contains("RNACOS_CLUSTER_TOKEN"), "{error}");
     }
-    // This node does not connect to another machine without a token either, because it could not verify who answers.
+    // Without a token, this node does not connect to another machine either, because it could not authenticate the
+    // peer.
     let credentials = operator(ClusterToken::unset()).with_is_local(elsewhere);
     let address = near.address.to_string();
     let error = PeerClient::connect(&address, &credentials, Target::default(), PATIENCE)
@@ -78,7 +79,7 @@ async fn one_side_with_a_token_and_one_without_are_told_apart() {
     assert_eq!(refused(&error), Some(&Refused::TokenUnset));
 }
 
-/// The address of a member was taken over by another node, or by the same node after it lost its data.
+/// A member's address is now used by another node, or by the same node after it lost its data.
 #[tokio::test]
 async fn another_node_at_a_members_address_is_not_spoken_to() {
     let (first, second) = (Node::start(1), Node::start(2));
@@ -117,7 +118,7 @@ async fn another_node_at_a_members_address_is_not_spoken_to() {
 }
 
 /// A member of an existing cluster calls a node with an empty disk, which thereby learns that it is listed there and
-/// must not found another cluster.
+/// must not bootstrap another cluster.
 #[tokio::test]
 async fn a_founder_learns_of_the_cluster_that_lists_it() {
     let member = Node::start(1);

@@ -1,4 +1,4 @@
-//! Detection of processes that run on a copy of a data folder.
+//! Detection of processes that run on a copy of a data directory.
 
 use super::support::*;
 use crate::cluster::dial::dial;
@@ -32,7 +32,7 @@ async fn a_copy_is_refused_while_the_original_answers() {
     let node = Node::start(1);
     let original = Shutdown::new();
     let _connection = proven(&node, &process(5, 0xa), &original).await;
-    // A copy that was started later can have a higher boot number, but is refused all the same.
+    // A copy that was started later can have a higher boot number, but is still rejected.
     for copy in [process(5, 0xb), process(6, 0xb), process(4, 0xb)] {
         let refused = refusal(&node, &copy).await;
         assert!(
@@ -49,7 +49,7 @@ async fn a_copy_is_refused_while_the_original_answers() {
     let told = warning(&caller, &why).expect("a warning");
     assert!(told.contains("two processes are running as node 2"), "{told}");
     assert!(told.contains("Do not remove node 2"), "{told}");
-    // The original process can always open further connections.
+    // The original process can always open additional connections.
     assert_eq!(refusal(&node, &process(5, 0xa)).await, None);
 }
 

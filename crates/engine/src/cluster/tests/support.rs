@@ -19,11 +19,11 @@ use crate::cluster::*;
 use crate::listener::{Limits, Listener, Unimplemented};
 use crate::shutdown::Shutdown;
 
-/// Time limit for waits that normally take milliseconds, so it is only reached when a test fails.
+/// Timeout for waits that normally take milliseconds, so it is only reached when a test fails.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 pub(super) const CLUSTER: ClusterId = ClusterId(0xc1);
 
-/// What happened at a node.
+/// An event recorded by a test node.
 #[derive(Debug)]
 pub(super) enum PeerEvent {
     Messages(NodeId, Vec<Message>),
@@ -88,14 +88,14 @@ impl PeerService for Recorder {
     }
 }
 
-/// Differences between a node in a test and the default one.
+/// Configuration of a test node.
 pub(super) struct Setup {
     pub(super) token: ClusterToken,
     pub(super) identity: Identity,
     pub(super) is_local: IsLocal,
     pub(super) listen: SocketAddr,
     pub(super) gate: Option<Gate>,
-    /// The address it announces, if it differs from the one on which it listens.
+    /// The advertised address, if it differs from the listen address.
     pub(super) advertised: Option<String>,
     pub(super) links: Option<Arc<dyn LinkService>>,
 }
@@ -196,7 +196,7 @@ impl Node {
         }
     }
 
-    /// A message of this node.
+    /// Creates a message sent by this node.
     pub(super) fn message(&self, body: Body) -> Message {
         message_of(&self.identity, body)
     }
@@ -210,7 +210,7 @@ impl Node {
         }))
     }
 
-    /// The first result of `pick` among the events since the last wait and those still to come.
+    /// Returns the first event that `pick` accepts, among those since the last wait and those still to come.
     pub(super) async fn wait_for<T>(&self, what: &str, mut pick: impl FnMut(PeerEvent) -> Option<T>) -> T {
         let mut seen = Vec::new();
         let found = timeout(PATIENCE, async {
@@ -238,7 +238,7 @@ impl Node {
         .await;
     }
 
-    /// The next `count` messages of a node.
+    /// Waits for the next `count` messages from a node.
     pub(super) async fn receive(&self, from: NodeId, count: usize) -> Vec<Message> {
         let mut all = Vec::new();
         self.wait_for("messages", |event| {
@@ -295,7 +295,7 @@ pub(super) fn message_of(identity: &Identity, body: Body) -> Message {
     }
 }
 
-/// A membership of these members, all of them voters.
+/// Creates a membership in which all of these members are voters.
 pub(super) fn membership<'a>(members: impl IntoIterator<Item = &'a Member>) -> Configuration {
     let mut configuration = Configuration::default();
     for member in members {

@@ -233,8 +233,8 @@ fn vote_reply_from_proto(reply: pb::VoteReply) -> VoteReply {
     }
 }
 
-/// Checks the records in the tail: their number must be the announced one, and they must be intact, contiguous from
-/// `previous` on, and each chained to the one before it.
+/// Validates the records in the tail: their count must match the declared one, and they must be intact, contiguous from
+/// `previous`, and each chained to its predecessor.
 fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, DecodeError> {
     let previous = entry_id_from_proto(append.previous);
     let mut entries: Vec<Entry> =

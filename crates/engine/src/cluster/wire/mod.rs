@@ -7,11 +7,11 @@
 //! | 4 | length of all that follows, big-endian, at most [`FRAME_BYTES_MAX`] |
 //! | 4 | length of the head, big-endian |
 //! | h | head: `cluster.Message` (proto/cluster.proto) |
-//! | t | tail: the log records of an append (`storage::codec`), the piece of a snapshot; else empty |
+//! | t | tail: the log records of an append (`storage::codec`) or a snapshot chunk; otherwise empty |
 //!
-//! Large payloads are in the tail and not in the head, so that each side copies them only once. Log records are
-//! transferred with the bytes and checksums made by the leader; a record that does not match its checksum is refused
-//! here. No input makes this module panic.
+//! Large payloads are in the tail rather than the head, so that each side copies them only once. Log records are
+//! transferred with the bytes and checksums that the leader created; a record that does not match its checksum is
+//! rejected here. This module does not panic on any input.
 
 mod message;
 mod part;
@@ -51,18 +51,18 @@ pub enum DecodeError {
     /// A well-formed message of an unknown kind, probably from a newer version. It should be ignored and counted.
     #[error("this version does not support the message type")]
     Unknown,
-    /// No version would send this, so the stream cannot be trusted any more.
+    /// The data is invalid in every version, so the stream can no longer be trusted.
     #[error("{0}")]
     Malformed(&'static str),
     /// The head is not a protobuf message.
     #[error("invalid message header: {0}")]
     Head(#[from] prost::DecodeError),
-    /// A log entry is damaged.
+    /// A log entry is corrupt.
     #[error("invalid log entry: {0}")]
     Entry(#[from] CodecError),
 }
 
-/// The size counted against limits: the payload and a fixed amount for the rest.
+/// The size counted against limits: the payload plus a fixed overhead.
 pub fn weight_bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
@@ -79,7 +79,7 @@ pub fn weight_bytes(message: &Message) -> usize {
 /// Appends the frame of `message`.
 ///
 /// # Errors
-/// [`EncodeError::TooLarge`]; `out` is then as before.
+/// [`EncodeError::TooLarge`]; `out` is left unchanged.
 pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> {
     let start = out.len();
     out.reserve(weight_bytes(message));
@@ -97,7 +97,7 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
         out.truncate(start);
         return Err(EncodeError::TooLarge { bytes });
     }
-    // Both fit: the larger of them is below 16 MiB.
+    // Both lengths fit in a `u32`: the larger one is below 16 MiB.
     let lengths = [(bytes as u32).to_be_bytes(), (head_bytes as u32).to_be_bytes()];
     if let Some(place) = out.get_mut(start..start + 2 * LENGTH_BYTES) {
         place.copy_from_slice(lengths.as_flattened());
@@ -105,11 +105,11 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
     Ok(())
 }
 
-/// Decodes a frame without its length field. Payloads are copied: otherwise a small entry that stays in memory for long
-/// would keep a large receive buffer alive.
+/// Decodes a frame without its length field. Payloads are copied: otherwise a small, long-lived entry would keep a
+/// large receive buffer alive.
 ///
 /// # Errors
-/// See [`DecodeError`]. For any input there is no panic, and memory use is limited to a small multiple of its size.
+/// See [`DecodeError`]. Decoding never panics, and memory use is limited to a small multiple of the input size.
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     let (length, rest) = frame
         .split_first_chunk::<LENGTH_BYTES>()
@@ -134,10 +134,10 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
 /// need 590 MB.
 const VALUES_MAX: usize = 65_536;
 
-/// Maximum size of the head in a message without proposals. The largest one sent (65,536 reader ids) has 0.7 MiB.
+/// Maximum size of the head in a message without proposals. The largest one sent (65,536 reader IDs) is 0.7 MiB.
 const HEAD_BYTES_MAX: usize = 4 << 20;
 
-/// Number of the field with forwarded proposals, whose payloads are in the head.
+/// Protobuf field number of forwarded proposals, whose payloads are in the head.
 const FORWARD: u32 = 26;
 /// Field numbers of the message bodies known to this version. Other fields are skipped without being parsed.
 const BODIES: std::ops::RangeInclusive<u32> = 16..=31;
@@ -190,7 +190,7 @@ impl Unframer {
     /// Adds the next bytes of the stream and calls `each` for every complete frame, in order.
     ///
     /// # Errors
-    /// A frame longer than [`FRAME_BYTES_MAX`], or an error of `each`.
+    /// A frame is longer than [`FRAME_BYTES_MAX`], or `each` returned an error.
     pub(super) fn feed(
         &mut self,
         mut chunk: &[u8],
@@ -212,7 +212,7 @@ impl Unframer {
             if let Some((frame, _)) = split_frame(&self.partial)? {
                 each(frame)?;
                 self.partial.clear();
-                // Releases the buffer after a large frame, which would otherwise stay allocated as long as the
+                // Release the buffer after a large frame; otherwise it would stay allocated for the lifetime of the
                 // connection.
                 if self.partial.capacity() > 1 << 20 {
                     self.partial = BytesMut::new();

@@ -12,7 +12,7 @@ pub(in crate::cluster) fn entry_id_to_proto(id: EntryId) -> pb::EntryId {
     }
 }
 
-/// A missing id is (0, 0), because protobuf omits zero values.
+/// A missing ID is (0, 0), because protobuf omits zero values.
 pub(in crate::cluster) fn entry_id_from_proto(id: Option<pb::EntryId>) -> EntryId {
     let id = id.unwrap_or_default();
     EntryId {
@@ -107,7 +107,7 @@ pub(in crate::cluster) fn change_from_proto(change: pb::Change) -> Option<Change
     })
 }
 
-/// Numbers of refusals on the wire. A number must never be reused.
+/// Maps refusals to their wire codes. A code must never be reused.
 pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
     let (kind, node) = match refusal {
         Refusal::NoLeader => (1, NodeId(0)),

@@ -138,7 +138,7 @@ fn more_values_than_are_ever_sent_are_refused_before_they_are_taken_apart() {
     );
 }
 
-/// A newer version may send messages that this one does not know; they must not count as damage.
+/// A newer version may send messages that this one does not know; they must not be treated as corruption.
 #[test]
 fn unknown_kinds_are_told_from_damage() {
     // Field 99, a length-delimited body; and no body at all.
@@ -193,7 +193,7 @@ fn entries_must_be_contiguous_and_chained() {
     }
 }
 
-/// Feeds a stream in pieces of random sizes.
+/// Feeds a stream in chunks of random sizes.
 fn unframe(mut stream: &[u8], random: &mut StdRng) -> Result<Vec<Message>, DecodeError> {
     let mut unframer = Unframer::default();
     let mut messages = Vec::new();

@@ -1,6 +1,6 @@
 //! Estimates the memory that a frame needs before it is decoded.
 //!
-//! An empty change takes two bytes in the frame and some two hundred in memory. Without this check a frame of 64 MiB
+//! An empty change takes two bytes in the frame and about two hundred in memory. Without this check a frame of 64 MiB
 //! could take several GB. Real messages contain names and stay far below these limits.
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
@@ -8,18 +8,18 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 use super::WireError;
 use domain::naming::BUCKETS;
 
-/// Weight that a frame of any size may have.
+/// Base weight allowed for a frame of any size.
 const WEIGHT_MAX: usize = 65_536;
-/// A frame may have one more unit of weight for each of this number of bytes. The smallest pair of metadata takes eight
-/// bytes, and a change contains an address as well.
+/// A frame is allowed one additional unit of weight per this many bytes. The smallest metadata pair takes eight bytes,
+/// and a change also contains an address.
 const BYTES_PER_WEIGHT: usize = 8;
 /// Maximum size of [`Message::Ask`](domain::distro::Message::Ask): enough for all buckets, for a record with the longest
 /// names, and for some fields of newer versions.
 const ASK_BYTES_MAX: usize = 64 * BUCKETS;
 
-/// Describes a message: which of its nested messages count, by field number.
+/// Schema of a message: which of its nested messages are counted, by field number.
 pub(super) struct Shape {
-    /// Memory of one such message, in units of about 64 bytes.
+    /// Memory usage of one such message, in units of about 64 bytes.
     weight: usize,
     bytes_max: usize,
     nested: &'static [(u32, &'static Shape)],
@@ -72,7 +72,7 @@ pub(super) fn check(frame: &[u8], shape: &Shape) -> Result<(), WireError> {
     walk(frame, shape, &mut left)
 }
 
-/// Adds up the weights of nested messages. The depth of recursion is limited by the shapes.
+/// Sums the weights of nested messages. The recursion depth is bounded by the shapes.
 fn walk(mut message: &[u8], shape: &Shape, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;
@@ -128,7 +128,7 @@ mod tests {
             check(&empty, &DISTRO),
             Err(WireError::Impossible("too many values"))
         );
-        // The smallest realistic change: one letter for each text, and ten pairs of metadata.
+        // The smallest realistic change: one letter for each string, and ten metadata pairs.
         let pair = pb::Pair {
             name: "a".to_owned(),
             value: "b".to_owned(),

@@ -1,4 +1,4 @@
-//! Messages survive encoding and decoding, and invalid ones are rejected.
+//! Messages round-trip through encoding and decoding, and invalid ones are rejected.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -291,7 +291,7 @@ fn what_cannot_be_is_refused() {
 
 #[test]
 fn a_page_of_the_longest_names_and_the_most_metadata_can_be_sent() {
-    /// Maximum size of a frame, and of all that wait for a peer (`cluster::limits`).
+    /// Maximum size of a frame, and of all frames queued for a peer (`cluster::limits`).
     const FRAME_BYTES_MAX: usize = 64 << 20;
     const WAITING_BYTES_MAX: usize = 96 << 20;
     use domain::model::validate::METADATA_MAX;
@@ -333,7 +333,7 @@ fn a_page_of_the_longest_names_and_the_most_metadata_can_be_sent() {
         deltas: (0..PAGE_COUNT).map(delta).collect(),
     });
     let frame = encode_message(&page);
-    // Buckets are asked for in groups of sixteen.
+    // Buckets are requested in groups of sixteen.
     assert!(frame.len() < FRAME_BYTES_MAX && 16 * frame.len() < WAITING_BYTES_MAX);
     assert_eq!(decode_message(frame), Ok(Some(page)));
 }

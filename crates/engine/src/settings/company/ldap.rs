@@ -23,49 +23,50 @@ const DEVELOPERS: &str = "RNACOS_LDAP_USER_DEVELOPER_GROUP";
 const MANAGERS: &str = "RNACOS_LDAP_USER_ADMIN_GROUP";
 const DEFAULT_ROLE: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
 
-/// The directory, and how to find people and their groups there.
+/// The LDAP directory, and how to look up users and their groups in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ldap {
-    /// Servers of the directory. Each has the same accounts; they are asked in this order.
+    /// The LDAP servers. All have the same accounts; they are tried in this order.
     pub urls: Vec<LdapUrl>,
     /// Whether connections without TLS are upgraded before anything is sent.
     pub starttls: bool,
-    /// PEM file with the authorities that sign the certificates of the servers; by default those that this machine trusts.
+    /// PEM file with the CA certificates for verifying the servers; defaults to the system trust store.
     pub authorities: Option<PathBuf>,
-    /// How somebody proves who he is.
+    /// How users are authenticated.
     pub login: LdapLogin,
-    /// Entry below which users are.
+    /// Base DN for users.
     pub user_base: String,
-    /// Entry below which groups are.
+    /// Base DN for groups.
     pub group_base: Option<String>,
-    /// Filter that finds the groups of a member, whose DN replaces `%s`. Without it, the attribute `memberOf` has them.
+    /// Filter that finds the groups of a member, whose DN replaces `%s`. Without it, groups are read from the
+    /// `memberOf` attribute.
     pub group_filter: Option<String>,
-    /// Roles by group: the whole DN, or the `cn` of a group directly below `group_base`.
+    /// Roles by group: the full DN, or the `cn` of a group directly below `group_base`.
     pub roles: GroupRoles,
 }
 
-/// How somebody proves who he is.
+/// How users are authenticated against the LDAP directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LdapLogin {
-    /// An account of this server finds the entry of the user, who then binds.
+    /// A service account searches for the user's entry, and the user then binds.
     Search {
-        /// Name of the account.
+        /// DN of the service account.
         dn: String,
-        /// Password of that account.
+        /// Password of the service account.
         password: StoredSecret,
         /// Filter that finds the user, whose name replaces `%s`.
         filter: String,
     },
-    /// The user binds with a DN that is made of his name.
+    /// The user binds with a DN that is built from the user name.
     Direct {
-        /// The DNs that are tried in turn; the name replaces `%s`.
+        /// DN templates, tried in order; the user name replaces `%s`.
         dns: Vec<String>,
         /// Filter that the entry must match; the name replaces `%s`.
         filter: Option<String>,
     },
 }
 
-/// Address of a directory server.
+/// Address of an LDAP server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LdapUrl {
     /// Whether the connection begins with TLS.
@@ -84,11 +85,11 @@ impl fmt::Display for LdapUrl {
 }
 
 impl Ldap {
-    /// What decides who somebody is, as a text that can be compared.
+    /// The settings that determine user identities, as a comparable string.
     pub(super) fn rules(&self) -> String {
         let login = match &self.login {
             LdapLogin::Search { filter, .. } => ("", Some(filter)),
-            // Nodes of version 0.3 have only `cn=…` as their default, and must come to the same text.
+            // Nodes of version 0.3 have only `cn=…` as their default, and must produce the same string.
             LdapLogin::Direct { dns, filter } => {
                 (dns.iter().min().map_or("", String::as_str), filter.as_ref())
             }
@@ -101,7 +102,7 @@ impl Ldap {
         )
     }
 
-    /// A warning if passwords travel in clear text.
+    /// Returns a warning if passwords are sent in plaintext.
     pub fn exposure(&self) -> Option<String> {
         let url = self.urls.iter().find(|url| !url.is_tls && !self.starttls)?;
         Some(format!(
@@ -110,7 +111,7 @@ impl Ldap {
     }
 }
 
-/// The texts of the settings. All are taken on each start, so that `--print-settings` shows them.
+/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
 struct Texts {
     is_off: bool,
     url: Option<String>,
@@ -157,8 +158,8 @@ impl Texts {
         texts
     }
 
-    /// A setting that says nothing without the address of the directory. Those of r-nacos do not count: there, they have
-    /// no effect either.
+    /// Returns a setting that has no effect without the LDAP URL. The r-nacos variables do not count: they have no
+    /// effect there either.
     fn lonely(&self) -> Option<&'static str> {
         let given = [
             (BIND_DN, self.bind_dn.is_some()),
@@ -174,7 +175,7 @@ impl Texts {
     }
 }
 
-/// Reads them. `None` if there is no directory.
+/// Reads the LDAP settings. `None` if LDAP is not configured.
 pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     let texts = Texts::take(sources);
     if texts.is_off {
@@ -241,7 +242,7 @@ fn login(sources: &mut Sources, texts: &Texts, user_base: &str) -> Option<LdapLo
         }
         (None, None) => {
             let Some(dn) = &texts.user_dn else {
-                // r-nacos binds with `uid` from its version 0.7.9 on, and with `cn` before.
+                // r-nacos binds with `uid` since version 0.7.9, and with `cn` before.
                 let mut dns = ["cn", "uid"]
                     .map(|name| format!("{name}=%s,{user_base}"))
                     .to_vec();
@@ -306,7 +307,8 @@ fn roles(sources: &mut Sources, texts: &Texts) -> Option<GroupRoles> {
     }
     let bare = roles.groups().find(|(_, group)| !group.contains('='));
     if let Some((_, group)) = bare.filter(|_| texts.group_base.is_none()) {
-        // A group with this name anywhere would do otherwise, also one that somebody else may create.
+        // Otherwise a group with this name anywhere in the directory would match, including one that another user can
+        // create.
         let expected = format!(
             "required because group {group} is not a full DN: set this to the parent DN of the group, or use its \
              full DN"
@@ -316,7 +318,7 @@ fn roles(sources: &mut Sources, texts: &Texts) -> Option<GroupRoles> {
     Some(roles)
 }
 
-/// Addresses, separated by commas or spaces.
+/// Parses URLs separated by commas or spaces.
 fn urls(text: &str) -> value::Parsed<Vec<LdapUrl>> {
     let each = text.split([',', ' ']).filter(|text| !text.is_empty());
     let urls: Vec<LdapUrl> = each.map(url).collect::<Result<_, _>>()?;
@@ -359,7 +361,7 @@ fn url(text: &str) -> value::Parsed<LdapUrl> {
     })
 }
 
-/// A filter in which something is looked for. Without `%s`, it would find the same entry for every name.
+/// Parses a search filter, which must contain `%s`. Otherwise it would find the same entry for every name.
 fn filter_with_name(text: &str) -> value::Parsed<String> {
     let opened = text.matches('(').count();
     let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();

@@ -1,4 +1,4 @@
-//! The variables of r-nacos for an identity provider with plain OAuth 2. They count only if it is switched on, as there.
+//! The r-nacos variables for a plain OAuth 2 identity provider. As in r-nacos, they apply only if OAuth 2 is enabled.
 
 use super::oidc::{Oidc, Provider, address, callback};
 use super::{GroupRoles, Secret, StoredSecret, parsed, role_of_r_nacos};
@@ -18,7 +18,7 @@ const NICKNAME_CLAIM: &str = "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME";
 const DEFAULT_ROLE: &str = "RNACOS_OAUTH2_USER_DEFAULT_ROLE";
 const BUTTON: &str = "RNACOS_OAUTH2_BUTTON";
 
-/// The texts of the settings. All are taken on each start, so that `--print-settings` shows them.
+/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
 struct Texts {
     client_id: Option<String>,
     client_secret: Option<Secret>,
@@ -54,7 +54,7 @@ impl Texts {
         }
     }
 
-    /// An address of the provider: the given one, or the usual path at its server.
+    /// A provider endpoint: the configured URL, or the default path on the provider's server.
     fn address(
         &self,
         sources: &mut Sources,
@@ -72,7 +72,7 @@ impl Texts {
     }
 }
 
-/// Reads them. `None` if it is off, or if settings are missing, which prevents the start.
+/// Reads the OAuth 2 settings. `None` if OAuth 2 is disabled, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     let is_on = sources.take(ENABLE, value::boolean, || false);
     let texts = Texts::take(sources);

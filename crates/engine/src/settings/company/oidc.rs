@@ -15,50 +15,50 @@ const BUTTON: &str = "RNACOS_OIDC_BUTTON";
 const REDIRECT_URL: &str = "RNACOS_OIDC_REDIRECT_URL";
 const AUDIENCE: &str = "RNACOS_OIDC_AUDIENCE";
 
-/// Paths of this server to which a provider may send people back. The second one is that of r-nacos.
+/// Paths on this server to which a provider may redirect users. The second one is the r-nacos path.
 pub const CALLBACKS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/login"];
 
-/// The identity provider, and what its claims mean here.
+/// The identity provider, and how its claims are mapped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Oidc {
     /// The provider.
     pub provider: Provider,
-    /// Name of this server there.
+    /// Client ID of this server at the provider.
     pub client_id: String,
-    /// The secret with which this server logs in at the provider.
+    /// The secret with which this server authenticates to the provider.
     pub client_secret: StoredSecret,
-    /// Address of this server to which the provider sends people back. All logins go through it.
+    /// URL of this server to which the provider redirects users. All logins go through it.
     pub redirect_url: String,
-    /// What is asked for, separated by spaces.
+    /// The requested scopes, separated by spaces.
     pub scopes: String,
-    /// Claims that name a user; the first one that is there counts.
+    /// Claims that contain the user name; the first one present is used.
     pub user_claims: Vec<String>,
-    /// Claim with the name for people.
+    /// Claim with the display name.
     pub display_name_claim: String,
     /// Claim with the groups, or a path to it.
     pub groups_claim: String,
-    /// Roles by group, or by `client:NAME` for programs.
+    /// Roles by group, or by `client:NAME` for applications.
     pub roles: GroupRoles,
-    /// Text of the button on the login page; `None` for the usual one.
+    /// Label of the button on the login page; `None` for the default.
     pub button: Option<String>,
-    /// Audience of the tokens that programs may use; `None` if they may not.
+    /// Audience of the tokens that applications may use; `None` if such tokens are not accepted.
     pub audience: Option<String>,
 }
 
 /// An identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Provider {
-    /// One with OpenID Connect, which describes itself below this address.
+    /// An OpenID Connect provider, which serves its discovery document below this URL.
     Issuer(String),
-    /// One with plain OAuth 2.
+    /// A plain OAuth 2 provider.
     Plain {
-        /// URL of the provider, to which the ids of accounts belong.
+        /// URL of the provider, which scopes the account IDs.
         server: String,
-        /// Page on which people log in.
+        /// Authorization endpoint, where users log in.
         authorization: String,
-        /// Address that gives a token for a code.
+        /// Token endpoint, which exchanges a code for a token.
         token: String,
-        /// Address that tells who the owner of a token is.
+        /// User info endpoint, which identifies the owner of a token.
         user_info: String,
     },
 }
@@ -74,7 +74,7 @@ impl Provider {
 }
 
 impl Oidc {
-    /// What decides who somebody is, as a text that can be compared.
+    /// The settings that determine user identities, as a comparable string.
     pub(super) fn rules(&self) -> String {
         let roles: Vec<_> = self.roles.groups().collect();
         let claims = (&self.user_claims, &self.groups_claim);
@@ -83,7 +83,7 @@ impl Oidc {
         format!("{:?}", (source, client, claims, roles, &self.roles.of_all))
     }
 
-    /// A warning if secrets and tokens travel in clear text.
+    /// Returns a warning if secrets and tokens are sent in plaintext.
     pub fn exposure(&self) -> Option<String> {
         let addresses = match &self.provider {
             Provider::Issuer(issuer) => vec![issuer],
@@ -101,7 +101,7 @@ impl Oidc {
     }
 }
 
-/// The texts of the settings. All are taken on each start, so that `--print-settings` shows them.
+/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
 struct Texts {
     issuer: Option<String>,
     client_id: Option<String>,
@@ -137,7 +137,7 @@ impl Texts {
     }
 }
 
-/// Reads them. `None` if there is no provider, or if settings are missing, which prevents the start.
+/// Reads the OIDC settings. `None` if no provider is configured, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     let texts = Texts::take(sources);
     let all = [
@@ -182,7 +182,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     })
 }
 
-/// An HTTP address without a login in it.
+/// Parses an HTTP URL without credentials.
 pub(super) fn address(text: &str) -> value::Parsed<String> {
     let expected = || "expected a URL such as https://login.example.com".to_owned();
     let uri: http::Uri = text.parse().map_err(|_| expected())?;
@@ -197,7 +197,7 @@ pub(super) fn address(text: &str) -> value::Parsed<String> {
     Ok(text.to_owned())
 }
 
-/// An address of this server that the provider may send people to.
+/// Parses a URL of this server that the provider may redirect users to.
 pub(super) fn callback(text: &str) -> value::Parsed<String> {
     let expected = format!("expected a URL of this server that ends with {}", CALLBACKS[0]);
     let url = address(text).map_err(|_| expected.clone())?;

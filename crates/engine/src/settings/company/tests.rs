@@ -1,4 +1,4 @@
-//! Settings of the directory from scripted sources.
+//! Tests of the SSO and LDAP settings, with in-memory sources.
 
 use super::*;
 use crate::settings::{Mistakes, Settings};
@@ -14,7 +14,7 @@ fn company(pairs: &[(&str, &str)]) -> Result<Company, Mistakes> {
     Settings::with(pairs).map(|settings| settings.access.company)
 }
 
-/// Names of the settings that are wrong, and the whole text.
+/// Returns the names of the invalid settings, and the complete error message.
 fn wrong(pairs: &[(&str, &str)]) -> (Vec<String>, String) {
     let mistakes = company(pairs).expect_err("a mistake");
     let text = mistakes.to_string();
@@ -174,7 +174,7 @@ fn a_half_described_provider_prevents_the_start() {
         assert_eq!(names, [missing]);
         assert!(!text.contains("hunter2"), "{text}");
     }
-    // Roles and audience without a provider open nothing, and say what is missing.
+    // Roles and audience without a provider grant no access, and the error names the missing setting.
     for alone in [
         ("RNACOS_OIDC_ROLES", "ROLE_ADMIN=ops"),
         ("RNACOS_OIDC_AUDIENCE", "api"),

@@ -1,4 +1,4 @@
-//! Signed tokens, good and forged.
+//! Tests with valid and forged signed tokens.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -175,7 +175,7 @@ async fn programs_bring_access_tokens_for_this_server() {
             "shop-ci",
             "shop",
         ),
-        // A person who has logged in to the client has the roles of the groups only.
+        // A user who has logged in to the client has only the roles mapped from groups.
         (
             json!({"aud": "api", "azp": "shop-ci", "sub": "b2"}),
             "shop-ci",
@@ -234,7 +234,7 @@ async fn programs_bring_access_tokens_for_this_server() {
     ] {
         assert_eq!(program(claims.clone()).await, Some(Err(error)), "{claims}");
     }
-    // Those of others are not judged here, and without the setting none is.
+    // Tokens from other issuers are ignored, and without the setting all tokens are.
     assert_eq!(
         program(json!({"iss": ISSUER, "aud": "api", "azp": "shop-ci"})).await,
         None

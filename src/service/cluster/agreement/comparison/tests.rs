@@ -1,4 +1,4 @@
-//! Rounds of a cluster with fixed and random answers.
+//! Tests of comparison rounds with fixed and random responses.
 
 use raft::{Checksum, Member, Term};
 
@@ -83,7 +83,7 @@ fn without_a_majority_that_agrees_nobody_is_to_blame() {
         found,
         [(1, vec![2], false), (1, vec![3], false), (2, vec![3], false)]
     );
-    // Two of four members are no majority, three of five are.
+    // Two of four members are not a majority; three of five are.
     let mut comparison = Comparison::default();
     let said = [(1, 9, 0), (2, 9, 0), (3, 9, 1), (4, 9, 1)];
     round(&mut comparison, 4, &said);
@@ -144,7 +144,7 @@ fn a_difference_ends_with_agreement_behind_it_and_with_nothing_less() {
     ];
     comparison.round(&members(3), &said.into());
     assert_eq!(comparison.divergences(&members(3)), []);
-    // Another incarnation of the node id, or a removed member, is not compared with the old results.
+    // A new incarnation of the node ID, or a removed member, is not compared with the old results.
     let mut comparison = differ();
     comparison.round(&members(1), &BTreeMap::new());
     assert_eq!(comparison.divergences(&members(1)), []);

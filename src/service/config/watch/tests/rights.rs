@@ -51,13 +51,13 @@ async fn a_lost_right_ends_the_notifications_of_that_config_alone() {
         assert_eq!(counts(review(&*node, &watch, &mut |_| true)), (0, 1, 0));
         settle().await;
         assert_eq!(client.notified(), ["secret"]);
-        // The client was notified, so its version is not known when the right is lost once more.
+        // The client was notified, so its version is unknown when the permission is revoked again.
         review(&*node, &watch, &mut |key| is_open(key));
         node.publish("secret", "1");
         review(&*node, &watch, &mut |_| true);
         settle().await;
         assert_eq!(client.notified(), ["secret"]);
-        // A client that stops to listen is forgotten, whatever it may read.
+        // A client that stops listening is removed, regardless of its permissions.
         review(&*node, &watch, &mut |key| is_open(key));
         watch.unlisten([key("secret")].iter());
         assert_eq!(counts(review(&*node, &watch, &mut |_| true)), (0, 0, 0));

@@ -1,5 +1,5 @@
-//! The Rust SDK, which ignores the answer to a listen request and does not report its configs for a minute after it has
-//! connected.
+//! Tests for the Rust SDK, which ignores the response to a listen request and does not report its configs for a minute
+//! after it has connected.
 
 use super::*;
 
@@ -33,7 +33,7 @@ async fn what_changed_between_its_read_and_its_listen_is_told() {
         settle().await;
         assert_eq!(client.notified(), ["a"]);
         assert_eq!(listens(&node, &watch, &[("b", "2")]).await, names(&[]));
-        // When the client compares its configs, it does read the answer.
+        // When the client compares its configs, it does read the response.
         let has = [("a", "1"), ("b", "1")];
         assert_eq!(listens(&node, &watch, &has).await, names(&["a", "b"]));
         settle().await;

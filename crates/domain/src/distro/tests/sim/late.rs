@@ -1,16 +1,16 @@
-//! All nodes restart at once, and some clients need minutes to register again because their SDKs first restore one
-//! subscription after the other. Subscribers must not be told in the meantime that these instances are gone. Instances
-//! of clients that died must be removed in time.
+//! All nodes restart simultaneously, and some clients need minutes to register again because their SDKs first restore
+//! their subscriptions one by one. In the meantime, subscribers must not be notified that these instances are gone.
+//! Instances of dead clients must be removed in time.
 
 use crate::distro::GRACE_MS;
 
 use super::*;
 
-/// Number of clients that die with the nodes, return at once, and return late.
+/// Numbers of clients that die with the nodes, return immediately, and return late.
 const DEAD: usize = 4;
 const PROMPT: usize = 4;
 const LATE: usize = 4;
-/// Longest pause of a client between two services that it restores, ms.
+/// Maximum pause of a client between restoring two subscriptions, in milliseconds.
 const PAUSE_MS: u64 = 12_000;
 
 /// A client that is connected and has not registered yet.
@@ -33,7 +33,7 @@ impl World {
                 client.way = Way::Connected { to: None, next_ms: 0 };
             }
         }
-        // Records must be on the disk of their node and known to the others.
+        // Records must be persisted on their node and replicated to the others.
         self.pass(40_000);
         for id in 1..=NODES {
             self.crash(id, false);

@@ -1,4 +1,4 @@
-//! One service of this cluster, and a follower that carries out the plans.
+//! Simulates one service of this cluster, and a sync worker that executes the plans.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use crate::naming::{Instance, OverridePatch, Sides, beside_copy};
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
     pub(super) sides: Sides,
-    /// What the replicated state remembers.
+    /// The sync records in the replicated state.
     pub(super) notes: BTreeMap<Endpoint, (Target, Note)>,
     pub(super) memory: ServiceMemory,
     removals: Removals<(Option<Side>, Endpoint)>,
     pub(super) contact: u64,
-    /// Number of requests that have changed something there.
+    /// Number of requests that changed the remote registry.
     pub(super) written: usize,
 }
 
@@ -31,7 +31,7 @@ fn marked(registered: &Registered) -> Arc<Instance> {
 }
 
 impl Cluster {
-    /// An instance as consumers get it.
+    /// Returns an instance as consumers see it.
     pub(super) fn shown(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let copy = self.sides.copies.get(endpoint);
         let registered = match self.sides.clients.get(endpoint) {
@@ -46,7 +46,7 @@ impl Cluster {
         *set = set.patched(patch);
     }
 
-    /// Another node goes on. It has the notes, and nothing else.
+    /// Fails over to another node, which has only the sync records.
     pub(super) fn hand_over(&mut self) {
         (self.memory, self.removals) = Default::default();
         for (endpoint, (target, note)) in &self.notes {
@@ -69,7 +69,7 @@ impl Cluster {
         }
     }
 
-    /// Compares both sides once. `is_lost` says of each request whether it fails to arrive.
+    /// Compares both sides once. `is_lost` decides for each request whether it is dropped.
     pub(super) fn compare(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
         let now_ms = nacos.now_ms;
         let plan = self.memory.compare(Comparison {

@@ -1,7 +1,8 @@
-//! Whole moves with the decisions of this module, by seed. Applications restart on either side, operators edit them in both
-//! consoles, Nacos restarts, the link is lost, and the follower's work passes to another node.
+//! Seeded simulation of complete migrations. Applications restart on either side, operators edit them in both consoles,
+//! Nacos restarts, the connection is lost, and the sync fails over to another node.
 //!
-//! `SEEDS=10000 cargo test -p domain follow::tests::simulation` runs more seeds. A failure prints what had happened to the application.
+//! `SEEDS=10000 cargo test -p domain follow::tests::simulation` runs more seeds. A failure prints the event history of
+//! the application.
 
 mod cluster;
 mod nacos;
@@ -17,28 +18,31 @@ use crate::follow::{Registered, Side};
 use crate::model::Endpoint;
 use crate::naming::{Instance, MetadataPatch, OverridePatch};
 
-/// Length of a step, ms.
+/// Duration of a step, in milliseconds.
 const STEP_MS: u64 = 100;
-/// Time within which both sides agree after a change, ms. It includes a registration that an unknown edit hides.
+/// Time within which both sides converge after a change, in milliseconds. It allows for a registration that an unknown
+/// edit overrides.
 const AGREED_MS: u64 = 3_500;
-/// The same after a disturbance, ms: a lost write is repeated after 10 s, and a restart delays removals by 30 s.
+/// Time within which both sides converge after a fault, in milliseconds. A lost write is retried after 10 s, and a
+/// restart delays removals by 30 s.
 const RECOVERED_MS: u64 = 35_000;
 
 #[derive(Debug)]
 struct Application {
     endpoint: Endpoint,
     client: Client,
-    /// Where it runs.
+    /// The side on which the application runs.
     side: Option<Side>,
     version: u32,
-    /// What operators have last asked for.
+    /// The values that operators last set.
     weight: f64,
     is_offline: bool,
-    /// Whether both sides have had that.
+    /// Whether those values have reached both sides.
     is_obeyed: bool,
-    /// Whether that must hold. A persistent instance that is deleted and registered again is another one.
+    /// Whether those values must still apply. A persistent instance that is deleted and registered again is a new
+    /// instance.
     is_binding: bool,
-    /// When something last happened to it, ms.
+    /// Time of the last event for the application, in milliseconds.
     touched_ms: u64,
     story: Vec<String>,
 }
@@ -57,11 +61,11 @@ struct World {
     nacos: Nacos,
     cluster: Cluster,
     applications: Vec<Application>,
-    /// Time until which the follower does nothing, ms.
+    /// Time until which the sync worker is inactive, in milliseconds.
     away_until_ms: u64,
-    /// When the last disturbance began, ms.
+    /// Start time of the last fault, in milliseconds.
     disturbed_ms: u64,
-    /// Time from which the last disturbance no longer counts, ms.
+    /// Time at which the last fault stops having an effect, in milliseconds.
     calm_ms: u64,
 }
 
@@ -96,7 +100,7 @@ impl World {
         }
     }
 
-    /// Time passes for the other registry, its clients and the follower.
+    /// Advances time for the remote registry, its clients and the sync worker.
     fn step(&mut self, loses: f64) {
         let now_ms = self.nacos.now_ms + STEP_MS;
         self.nacos.pass_to(now_ms);
@@ -126,7 +130,7 @@ impl World {
         });
     }
 
-    /// The link is lost, the leader fails, or Nacos restarts.
+    /// Injects a fault: a lost connection, a leader failure or a Nacos restart.
     fn disturb(&mut self) {
         let what = ["lost link", "new leader", "restart"][self.random.random_range(0..3)];
         self.away_until_ms = self.nacos.now_ms + self.random.random_range(5_000..20_000);
@@ -171,14 +175,14 @@ impl World {
         }
     }
 
-    /// An operator changes what a console shows. It sends the whole row.
+    /// Simulates an operator's edit in a console, which submits the entire row.
     fn edit(&mut self, number: usize, side: Side) {
         let one = &mut self.applications[number];
         let row = match side {
             Side::Theirs => self.nacos.shown(&one.endpoint),
             Side::Ours => self.cluster.shown(&one.endpoint),
         };
-        // The follower cannot tell this from the end of an edit; docs/following.md names the limit.
+        // The sync worker cannot distinguish this from an expiring edit; docs/following.md documents the limitation.
         let is_unclear = side == Side::Theirs && self.nacos.loses_edit(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
@@ -210,7 +214,7 @@ impl World {
         }
     }
 
-    /// Something may happen to an application. Nobody acts on one before the last edit has reached both sides.
+    /// Applies a random event to an application, if any. No event occurs until the last edit has reached both sides.
     fn happen(&mut self, number: usize) {
         let now_ms = self.nacos.now_ms;
         let one = &self.applications[number];
@@ -224,16 +228,17 @@ impl World {
                 )
             })
         });
-        // If both sides change at once, ours wins. For a new leader, that is all the time since the old one.
+        // If both sides change concurrently, the local side wins. For a new leader, all changes since the previous
+        // leader are concurrent.
         let is_alike =
             there == here && (now_ms >= self.calm_ms || one.touched_ms + AGREED_MS < self.disturbed_ms);
         let side = [Side::Theirs, Side::Ours][self.random.random_range(0..2)];
         let what = match one.side {
             None if one.client == Client::Persistent && !is_agreed => return,
-            // A start takes a second at least.
+            // Startup takes at least one second.
             None if now_ms >= one.touched_ms + 1_000 && self.random.random_bool(0.05) => "start",
             Some(_) if !one.is_obeyed || !self.random.random_bool(0.01) => return,
-            // Nacos 1 forgets edits in its own restart, so these are made only while it is calm.
+            // Nacos 1 loses edits when it restarts, so edits are generated only while no fault is active.
             Some(_) if is_alike && (is_agreed || self.nacos.keeps_edits) && self.random.random_bool(0.5) => {
                 "edit"
             }
@@ -254,7 +259,7 @@ impl World {
         ));
     }
 
-    /// What consumers must get of an application.
+    /// Checks that consumers see the expected state of an application.
     fn check(&mut self, number: usize) -> Result<(), &'static str> {
         let now_ms = self.nacos.now_ms;
         let one = &mut self.applications[number];
@@ -313,13 +318,13 @@ fn run(seed: u64) {
         (0..world.applications.len()).for_each(|number| world.happen(number));
         world.check_all(seed);
     }
-    // Without changes, the follower comes to rest.
+    // Without changes, the sync worker becomes idle.
     (0..1_000).for_each(|_| world.step(0.0));
     let written = world.cluster.written;
     (0..200).for_each(|_| world.step(0.0));
     world.check_all(seed);
     assert_eq!(world.cluster.written, written, "seed {seed}: it goes on writing");
-    // All applications end. If copies were copied back, they would keep each other alive.
+    // Stop all applications. If copies were copied back, they would keep each other alive.
     (0..world.applications.len()).for_each(|number| world.stop(number));
     (0..1_000).for_each(|_| world.step(0.0));
     let cluster = &world.cluster;

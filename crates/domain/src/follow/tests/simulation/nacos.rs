@@ -1,4 +1,4 @@
-//! One service of a Nacos, with the habits that the real servers 1.4, 2.5 and 3.0 have.
+//! Simulates one Nacos service, with the behavior of the real servers 1.4, 2.5 and 3.0.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,16 +7,17 @@ use crate::follow::{Listed, Made, Registered, There};
 use crate::model::Endpoint;
 use crate::naming::{Instance, InstanceOverride};
 
-/// The metadata by which a copy is marked.
+/// The metadata key that marks a copy.
 pub(super) const MARK: &str = "mark";
-/// Lists show a change after this time, ms.
+/// Delay until a change appears in lists, in milliseconds.
 const LISTED_MS: u64 = 500;
-/// Instances of HTTP clients are removed after this time without beats, ms.
+/// Heartbeat timeout after which instances of HTTP clients are removed, in milliseconds.
 const EXPIRES_MS: u64 = 30_000;
-/// An edit ends this long after a deregistration at its address, unless somebody registers there, ms.
+/// An edit expires this many milliseconds after a deregistration at its address, unless a client registers that
+/// address.
 const EDIT_MS: u64 = 62_000;
 
-/// Who has registered an instance.
+/// The client that registered an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Client {
     Http,
@@ -27,7 +28,7 @@ pub(super) enum Client {
 #[derive(Clone, Debug)]
 pub(super) struct Record {
     instance: Arc<Instance>,
-    /// Whether the follower has written it.
+    /// Whether the sync worker wrote the record.
     pub(super) is_copy: bool,
     registered_ms: u64,
     beaten_ms: u64,
@@ -35,17 +36,17 @@ pub(super) struct Record {
 
 #[derive(Debug, Default)]
 pub(super) struct Nacos {
-    /// From version 2 on, each client has a record of its own, and edits are kept apart.
+    /// Since version 2, each client has its own record, and edits are stored separately.
     pub(super) keeps_edits: bool,
     pub(super) now_ms: u64,
     pub(super) records: BTreeMap<(Endpoint, Client), Record>,
-    /// Each with the time at which it ends, if it does.
+    /// Operator edits, each with its expiry time, if any.
     edits: BTreeMap<Endpoint, (InstanceOverride, Option<u64>)>,
-    /// When one of two clients at an address has last deregistered.
+    /// Time at which one of two clients at the same address last deregistered.
     doubled: BTreeMap<Endpoint, u64>,
-    /// What lists show.
+    /// The instances that lists currently return.
     shown: Vec<(Endpoint, Client, Arc<Instance>)>,
-    /// When they are renewed.
+    /// Time of the next list refresh.
     renewed_ms: Option<u64>,
 }
 
@@ -93,7 +94,7 @@ impl Nacos {
         Some(record)
     }
 
-    /// False if the instance is unknown.
+    /// Handles a heartbeat. Returns false if the instance is unknown.
     pub(super) fn beat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
         let record = self.records.get_mut(&(endpoint.clone(), client));
         record.map(|record| record.beaten_ms = self.now_ms).is_some()
@@ -122,7 +123,7 @@ impl Nacos {
         self.changed();
     }
 
-    /// Edits and persistent instances outlast a restart.
+    /// Edits and persistent instances survive a restart.
     pub(super) fn restart(&mut self) {
         self.records
             .retain(|(_, client), _| *client == Client::Persistent);
@@ -137,7 +138,7 @@ impl Nacos {
         for (endpoint, client) in expired.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.deregister(&endpoint, client);
         }
-        // The end of an edit shows with the next change.
+        // An expired edit becomes visible with the next change.
         self.edits
             .retain(|_, (_, ends_ms)| ends_ms.is_none_or(|ms| now_ms < ms));
         if self.renewed_ms.take_if(|ms| *ms <= now_ms).is_some() {
@@ -149,7 +150,7 @@ impl Nacos {
         }
     }
 
-    /// Whether a record is too new for lists. Nobody else can know of it.
+    /// Whether a record is too recent to appear in lists, so that no other client can know of it.
     pub(super) fn is_unlisted(&self, record: &Record) -> bool {
         self.now_ms <= record.registered_ms + LISTED_MS
     }
@@ -160,13 +161,13 @@ impl Nacos {
         since_ms.is_some_and(|ms| (EDIT_MS - 6_000..EDIT_MS + 10_000).contains(&ms))
     }
 
-    /// An instance as the console and consumers get it, with its mark.
+    /// Returns an instance as the console and consumers see it, including its marker.
     pub(super) fn shown(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let found = self.shown.iter().find(|(at, ..)| at == endpoint);
         found.map(|(.., instance)| Arc::clone(instance))
     }
 
-    /// The service as the follower reads it.
+    /// Lists the service as the sync worker reads it.
     pub(super) fn list(&self, contact: u64) -> There {
         let mut there = There {
             contact: Some(contact),

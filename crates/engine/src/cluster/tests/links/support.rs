@@ -19,7 +19,7 @@ use crate::shutdown::Shutdown;
 
 use LinkKind::Forward;
 
-/// A call of the service.
+/// A recorded call to the link service.
 #[derive(Debug)]
 pub(super) enum LinkEvent {
     Opened(LinkKind, NodeId, Link),
@@ -99,7 +99,7 @@ pub(super) struct Linked {
     _opens: Opens,
 }
 
-/// Releases blocked frames when it is dropped, so that a failed test does not wait for ever.
+/// Releases blocked frames when it is dropped, so that a failed test does not hang.
 struct Opens(Arc<Notes>);
 
 impl Drop for Opens {
@@ -145,7 +145,7 @@ impl Linked {
         }
     }
 
-    /// The first result of `pick`; earlier events are discarded.
+    /// Returns the first event that `pick` accepts; earlier events are discarded.
     pub(super) async fn wait_for<T>(&self, what: &str, mut pick: impl FnMut(LinkEvent) -> Option<T>) -> T {
         loop {
             if let Some(found) = pick(self.next(what).await) {
@@ -315,7 +315,7 @@ pub(super) async fn ask_as(to: &Linked, credentials: &Credentials, path: &str) -
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WayIs {
     Free,
-    /// Open connections are closed and new ones refused.
+    /// Open connections are closed and new ones are rejected.
     Cut,
     /// Connections stay open, but transfer nothing.
     Silent,
@@ -362,7 +362,7 @@ impl Way {
     }
 }
 
-/// Transfers bytes while the proxy is open. A connection that was ever blocked is not continued.
+/// Forwards bytes while the proxy is open. A connection that was blocked once never resumes.
 pub(super) async fn pass(mut caller: TcpStream, to: String, state: watch::Receiver<WayIs>) {
     let changed = async |wanted: fn(WayIs) -> bool| {
         let _ = state.clone().wait_for(|state| wanted(*state)).await;

@@ -1,4 +1,4 @@
-//! The Rust SDK behind the line protocol of tests/suites/sdk (README.md there).
+//! Exposes the Rust SDK through the line protocol of tests/suites/sdk (see its README.md).
 
 mod naming;
 
@@ -132,6 +132,6 @@ impl ConfigChangeListener for Listener {
 
 fn say(line: &Value) {
     let mut out = std::io::stdout().lock();
-    // This fails if the driver has already ended, which does not matter.
+    // This fails if the driver has already exited, which is harmless.
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());
 }

@@ -1,4 +1,4 @@
-//! The naming half of the Rust SDK behind the line protocol of tests/suites/sdk.
+//! Exposes the naming API of the Rust SDK through the line protocol of tests/suites/sdk.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
